@@ -114,7 +114,8 @@ pub struct LineAuditReport {
     /// All reasons why the order is not proven, contradictions first.
     pub findings: Vec<LineFinding>,
     /// The exact place. The first is 1. Each early user counts once, and late places follow. `None`
-    /// before the draw, without the list, after a contradiction, or if the subject is not in this line.
+    /// before the draw, without the list, after a contradiction, or if the subject is not in this
+    /// line.
     pub rank: Option<u64>,
     /// The place that the position makes likely, if the audit has no list.
     pub likely_rank: Option<u64>,

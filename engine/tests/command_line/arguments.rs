@@ -86,7 +86,7 @@ fn valid_arguments_are_accepted_and_others_refused() {
             true,
         ),
         ("product put 7 --unlimited", true),
-        ("product put 7 --keep-stock --opens never", true),
+        ("product put 7 --keep-stock --opens never", false),
         ("product put 7", false),
         ("product put 7 --stock 5 --unlimited", false),
         ("product put 7 --stock 5 --keep-stock", false),

@@ -46,7 +46,7 @@ fn each_command_of_a_shop_has_the_expected_outcome() {
         ("cart hold c1 7 --user 44", 1, "sold_out"),
         ("product put 9 --unlimited --opens +1h", 0, "done"),
         ("cart hold c2 9 --user 44", 1, "not_open"),
-        ("product put 9 --keep-stock --opens never", 0, "done"),
+        ("product put 9 --keep-stock --opens now", 0, "done"),
         ("cart hold c3 9=5 --user 44", 0, "reserved"),
         ("show A#1", 0, "reservation"),
         ("show 0000000000000000000000000000004f", 1, "unknown_reservation"),

@@ -85,7 +85,7 @@ fn a_put_shows_the_stock_that_it_has_not_set() {
     shop.run("sluice product put 8 --unlimited");
     assert_eq!(shop.expect("sluice product show 8", 0, "product")["free"], 1_u64 << 40);
     assert!(!shop.run("sluice product show 8").contains("1,099"));
-    for command in ["put 8 --stock 5", "restock 8 5"] {
+    for command in ["put 8 --stock 5", "restock 8 5 --id in-8"] {
         let text =
             String::from_utf8(shop.shell(&format!("sluice product {command}")).stdout).unwrap();
         let text = text.replace('\n', " ");

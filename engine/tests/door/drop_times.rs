@@ -27,7 +27,7 @@ impl GuardedShop {
             products.SHOE.limit = 1\nproducts.SHOE.hold = '1h'
             waiting_room.wave = '500ms'\nwaiting_room.ticket_time = '1h'"
         );
-        self.ok(&format!("apply {}", self.write("drop.toml", text).display()));
+        self.ok(&format!("apply {} --accept offers", self.write("drop.toml", text).display()));
         self
     }
 

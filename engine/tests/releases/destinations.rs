@@ -17,7 +17,7 @@ use sluice_postgres::tokio_postgres::{Client, SimpleQueryMessage};
 use sluice_testkit::process::TestProcess;
 use sluice_testkit::{NatsServer, PostgresServer, sample_checkout, until};
 
-use crate::recorded::{WITH_PURCHASES, assert_subset, json_lines, read, unpack};
+use crate::recorded::{WITH_PURCHASES, assert_subset, hide_forgotten, json_lines, read, unpack};
 use crate::recorded_nodes::RecordedNodes;
 
 #[tokio::test]
@@ -284,6 +284,7 @@ pub async fn assert_relay_continues(release: &str, name: &str) {
         stored.push(serde_json::from_slice::<Value>(&message.payload).unwrap());
     }
     let events = nodes.run("tail --from beginning --no-follow");
+    hide_forgotten(&mut stored);
     assert_subset(&stored.into(), &events["lines"], "the events of the node");
 }
 

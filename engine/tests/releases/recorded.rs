@@ -85,6 +85,19 @@ fn only_additional_fields_are_no_difference() {
     }
 }
 
+/// The events before a forgetting no longer have the texts of its user.
+pub fn hide_forgotten(events: &mut [Value]) {
+    let mut forgotten = Vec::new();
+    for event in events.iter_mut().rev().filter_map(Value::as_object_mut) {
+        forgotten.extend(event.get("forgotten_user").cloned());
+        if event.get("user").is_some_and(|user| forgotten.contains(user)) {
+            event.retain(|name, _| {
+                !["user", "user_str", "note", "keys", "periods"].contains(&&**name)
+            });
+        }
+    }
+}
+
 /// Makes the changes to a recorded answer that the changelog announces.
 pub fn bring_up_to_date(value: &mut Value) {
     // Groups had five attempts by default.
@@ -117,7 +130,10 @@ pub fn bring_up_to_date(value: &mut Value) {
         value["free"] = json!(free);
     }
     match value {
-        Value::Array(items) => items.iter_mut().for_each(bring_up_to_date),
+        Value::Array(items) => {
+            hide_forgotten(items);
+            items.iter_mut().for_each(bring_up_to_date);
+        }
         Value::Object(fields) => fields.values_mut().for_each(bring_up_to_date),
         _ => {}
     }

@@ -80,6 +80,17 @@ impl TimeArg {
     }
 }
 
+/// Like [`parse_time`]. A product without an opening time is open, so `never` would mislead.
+pub(crate) fn parse_opening(text: &str) -> Result<TimeArg, String> {
+    match parse_time(text)? {
+        TimeArg::Never => {
+            Err("to keep a product shut, use `sluice product close`. To open it, write `now`"
+                .into())
+        }
+        time => Ok(time),
+    }
+}
+
 /// Parses `never`, `now`, `+10m`, a date with a time, or milliseconds since 1970.
 pub(crate) fn parse_time(text: &str) -> Result<TimeArg, String> {
     let rule = "a time is `never`, `+10m` for ten minutes from now, or for example \

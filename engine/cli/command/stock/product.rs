@@ -30,9 +30,11 @@ use super::return_terms::ProductReturnsArgs;
 use crate::command::input::arguments::{parse_product_key, parse_stock, parse_user_limit};
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
-use crate::command::input::time::{TimeArg, millis_saturating, now_ms, parse_duration, parse_time};
+use crate::command::input::time::{
+    TimeArg, millis_saturating, now_ms, parse_duration, parse_opening, parse_time,
+};
 use crate::command::output::{
-    CommandError, CommandOutput, Exit, count_of, grouped, printable, printer, shell_word,
+    CommandError, CommandOutput, Exit, count_of, grouped, printable, shell_word,
 };
 use crate::command::server_client::ServerArgs;
 
@@ -206,9 +208,8 @@ pub struct ProductPutArgs {
     /// 0 = twice the hold time [default: 0]
     #[arg(long, value_name = "TIME", value_parser = parse_hold_age)]
     max_hold_age: Option<Duration>,
-    /// When the product opens, such as +10m or 2026-11-27T20:00Z. With `never`, it has no opening
-    /// time and is open at once [default: never]
-    #[arg(long, value_name = "WHEN", value_parser = parse_time)]
+    /// When the product opens, such as +10m or 2026-11-27T20:00Z [default: at once]
+    #[arg(long, value_name = "WHEN", value_parser = parse_opening)]
     opens: Option<TimeArg>,
     /// When the product closes, such as +2h or 2026-11-28T20:00Z. With `never`, it does not close
     /// [default: never]
@@ -282,16 +283,8 @@ impl ProductPutArgs {
         after: ProductTerms,
     ) {
         let is_open = |terms: ProductTerms| terms.schedule().is_open(now_ms());
-        if before.is_some_and(is_open) || !is_open(after) {
-            return;
-        }
-        match self.opens {
-            None => warn_if_open(client, std::slice::from_ref(&self.product)).await,
-            Some(TimeArg::Never) => printer::warn(
-                "--opens never removes the opening time, so the product is open now, unless its \
-                 drop is not. To keep it shut, use `sluice product close`",
-            ),
-            Some(_) => {}
+        if self.opens.is_none() && is_open(after) && !before.is_some_and(is_open) {
+            warn_if_open(client, std::slice::from_ref(&self.product)).await;
         }
     }
 

@@ -94,16 +94,18 @@ pub struct TransferArgs {
     /// The new owner
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     to_user: UserKey,
-    /// Whether the units still count towards the limits of the giver. With false, she can buy again
-    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true)]
-    #[arg(default_value = "true", default_missing_value = "true", action = clap::ArgAction::Set)]
+    /// Let the units still count towards the limits of the giver, which is the default
+    #[arg(long)]
     keep_limit: bool,
+    /// Free the limits of the giver, who can then buy the units again
+    #[arg(long, conflicts_with = "keep_limit")]
+    free_limit: bool,
 }
 
 impl TransferArgs {
     pub(crate) fn run(&self) -> Exit {
         let request = Replacement::transfer(&self.old.order, &self.to_user);
-        self.old.send(NewOrderCommand::Transfer, request.keep_limit(self.keep_limit))
+        self.old.send(NewOrderCommand::Transfer, request.keep_limit(!self.free_limit))
     }
 }
 

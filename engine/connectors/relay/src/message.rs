@@ -142,7 +142,9 @@ pub(crate) fn binary_form(event: &Event) -> Event {
     if event.kind.bit() & EventKind::later_bits() == 0 {
         return *event;
     }
-    let (kind, user, id) = (EventKind::TermsChanged, UserId(0), ReservationId(0));
+    let kind = EventKind::TermsChanged;
+    let user = UserId(0);
+    let id = ReservationId(0);
     Event { kind, user, id, quantity: 0, detail: 0, ..*event }
 }
 

@@ -134,10 +134,12 @@ fn black_friday_fits_beside_a_daily_drop_that_skips_it() {
     apply(&shop, &daily, "", "applied");
     assert_says(&apply(&shop, friday, "", "not_possible"), "obstacles", "`skip`");
     let skips = "skip = ['2097-01-03 10:00', '2097-01-02', '2097-01-01 10:00', '2097-01-04 11:00']";
+    let refusal = apply(&shop, &format!("{daily}{skips}"), "", "not_possible");
+    assert_says(&refusal, "obstacles", "skips 2097-01-04 11:00, but no slot");
+    assert_eq!(refusal["obstacles"].to_string().matches("no slot").count(), 1);
+    let skips = skips.replace(", '2097-01-04 11:00'", "");
     let plan = apply(&shop, &format!("{daily}{skips}"), "", "applied");
     assert_says(&plan, "changes", "skips: nothing → 2097-01-01 10:00, 2097-01-02, 2097-01-03");
-    assert_says(&plan, "warnings", "skips 2097-01-04 11:00, but no slot");
-    assert_eq!(plan["warnings"].to_string().matches("no slot").count(), 1);
     apply(&shop, friday, "", "applied");
     assert_eq!(rounds(&shop, "01-01"), "01 19:00-20:00, 03 19:00-20:00, 04 09:00-11:00");
     assert_says(&apply(&shop, &daily, "", "not_possible"), "obstacles", "also in friday");

@@ -30,7 +30,6 @@ fn a_command_warns_if_it_opens_a_product_to_everybody() {
         ("product put A --stock 5", "anybody can buy A."),
         ("product put A --keep-stock --hold 1m", ""),
         ("product put B --stock 5 --opens +9d", ""),
-        ("product put B --keep-stock --opens never", "is open now"),
         ("product import open.csv", "anybody can buy C and 1 more."),
         ("product close A", ""),
     ];

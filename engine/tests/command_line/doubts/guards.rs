@@ -1,7 +1,9 @@
 //! What the file of a drop sets is in force, or the file is refused.
 
 use serde_json::json;
+use sluice_testkit::harness::run;
 use sluice_testkit::http_client::HttpClient;
+use sluice_testkit::until;
 
 use super::{assert_doubt, free};
 use crate::shop::TestShop;
@@ -132,4 +134,30 @@ fn a_command_asks_no_other_cluster_than_that_of_its_server() {
         let text = String::from_utf8_lossy(&refused.stderr);
         assert!(refused.status.code() == Some(2) && text.contains("--ops"), "{command}: {text}");
     }
+}
+
+#[test]
+fn a_corrected_delivery_leaves_its_offers_with_the_first_who_wait() {
+    let shop = TestShop::start();
+    shop.open_drop("show", "products.A.stock = 0\nwaiting_list.answer_time = '1h'");
+    let carts = Vec::from_iter((1..=8).map(|nth| format!("cart-{nth}")));
+    for cart in &carts {
+        shop.expect(&format!("sluice cart hold {cart} A --user {cart} --enter"), 0, "waiting");
+    }
+    let assert_offers = |count: usize| {
+        let is_offered =
+            |cart: &String| shop.run(&format!("sluice cart show {cart}")).starts_with("held");
+        run(until("the offers", async || {
+            carts.iter().map(is_offered).eq((0..8).map(|nth| nth < count))
+        }));
+    };
+    shop.run("sluice product restock A 20 --delivery DN-1");
+    assert_offers(8);
+    shop.run("sluice product count A 2");
+    assert_offers(2);
+    shop.run("pay cart-2; pay cart-1; sluice product restock A 1 --delivery DN-2");
+    shop.run("sluice cart show cart-4 | grep -q waiting");
+    run(until("the next offer", async || {
+        shop.shell("sluice cart show cart-3 | grep -q ^held").status.success()
+    }));
 }

@@ -54,8 +54,8 @@ impl Warehouse {
         }
     }
 
-    /// Sluice hears of some deliveries, perhaps twice. Of the others and of breakage, only the count
-    /// tells.
+    /// Sluice hears of some deliveries, perhaps twice. Of the others and of breakage, only the
+    /// count tells.
     fn work(&mut self) {
         let nth = self.random.usize(..3);
         self.sell(nth);

@@ -40,7 +40,9 @@ impl ModelApplier<'_> {
         for product in &products {
             self.record_for_shop(*product, &Definition::Forgotten(item), name.fields());
             let (event, _) = self.changed.events.last_mut().expect("it was just recorded");
-            event.detail = FORGETTING_BIT | u64::from(self.state.last_group);
+            if self.format >= 7 {
+                event.detail = FORGETTING_BIT | u64::from(self.state.last_group);
+            }
         }
         for (order, version) in self.moved_orders(item.user().0) {
             let versions = Definition::ForgottenVersions(VersionItem::new(order.into(), version));
@@ -53,7 +55,13 @@ impl ModelApplier<'_> {
                 self.record_change(EventKind::TermsChanged, products[0], &definition);
             }
         }
-        let answer = Answer::forgotten(self.at, sequence, erased, 0);
+        let is_untold = |kinds: u32| {
+            let has_users = |kind: &EventKind| kind.has_user() && kinds & kind.bit() != 0;
+            kinds & EventKind::TermsChanged.bit() == 0 && EventKind::ALL.iter().any(has_users)
+        };
+        let mut groups = self.state.groups.values().filter(|_| self.format < 7);
+        let untold = groups.find(|it| is_untold(it.settings.selected_kinds()));
+        let answer = Answer::forgotten(self.at, sequence, erased, untold.map_or(0, |it| it.id));
         self.note(CheckoutCase::UserForgotten, erased > 0);
         Ok(answer)
     }
@@ -111,7 +119,7 @@ impl ModelApplier<'_> {
         }
         let ids = self.ids_of(user).into_iter();
         let owners: Vec<_> = ids.map(|id| (id, self.state.records[&id].user)).collect();
-        for (id, owner) in owners.iter().filter(|(_, owner)| *owner != user) {
+        for (id, owner) in owners.iter().filter(|(_, owner)| *owner != user && self.format >= 7) {
             let owner = owner_of_version((*id).into(), (*owner).into());
             self.state.forgettings.push((owner, self.state.sequence, self.at.index));
         }

@@ -1,8 +1,8 @@
 //! `sluice room export`, and the two sources of an early list: the events and an exported file.
 //!
 //! The first line of the file is the output of `sluice room show --json`. A file that can be
-//! published ends there. In one for an auditor, each further line is the decimal user id of one join,
-//! in the order of the joins. Anybody can compute this number for a name that she suspects.
+//! published ends there. In one for an auditor, each further line is the decimal user id of one
+//! join, in the order of the joins. Anybody can compute this number for a name that she suspects.
 
 use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};

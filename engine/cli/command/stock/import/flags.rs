@@ -9,7 +9,9 @@ use sluice_protocol::limits::HOLD_MS_MAX;
 use super::rules::ImportTerms;
 use crate::command::input::arguments::parse_user_limit;
 use crate::command::input::file::usage_error;
-use crate::command::input::time::{TimeArg, millis_saturating, parse_duration, parse_time};
+use crate::command::input::time::{
+    TimeArg, millis_saturating, parse_duration, parse_opening, parse_time,
+};
 use crate::command::output::CommandError;
 
 /// The longest id of an import. The id of each count adds up to 28 bytes.
@@ -23,8 +25,8 @@ pub(super) struct ImportTargetArgs {
     /// Set how long units are held for the payment, such as 10m
     #[arg(long, value_name = "TIME", value_parser = parse_hold)]
     hold: Option<Duration>,
-    /// Set when the products open, such as +10m, 2026-11-27T20:00Z or never
-    #[arg(long, value_name = "WHEN", value_parser = parse_time)]
+    /// Set when the products open, such as +10m or 2026-11-27T20:00Z
+    #[arg(long, value_name = "WHEN", value_parser = parse_opening)]
     opens: Option<TimeArg>,
     /// Set when the products close, such as +2h, 2026-11-28T20:00Z or never
     #[arg(long, value_name = "WHEN", value_parser = parse_time)]

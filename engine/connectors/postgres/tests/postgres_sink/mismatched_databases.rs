@@ -69,9 +69,11 @@ async fn an_empty_database_is_refused_for_a_group_in_use_unless_skipping_is_acce
     shop.assert_orders_match().await;
     running_sink.stop().await;
     let db = shop.connect().await;
-    db.batch_execute("DROP TABLE applied_events, sluice_orders, sluice_cursors, sluice_groups")
-        .await
-        .unwrap();
+    db.batch_execute(
+        "DROP TABLE applied_events, sluice_orders, sluice_cursors, sluice_groups CASCADE",
+    )
+    .await
+    .unwrap();
     let error = start(shop.sink()).failure().await;
     assert!(matches!(error, PostgresSinkError::GroupInUse { .. }), "{error:?}");
     let running_sink = start(shop.sink().accept_skipped());

@@ -92,7 +92,7 @@ impl Frontend {
             Ok(item.has(TAKE_PENDING).then(|| pool.claim(item, &worker, now_ms)))
         })?;
         if let Some((events, [next, time_ms])) = claimed {
-            self.reply_events(target, done(at, [0, next, time_ms]), events);
+            self.reply_events(target, item, done(at, [0, next, time_ms]), events);
         } else if self.event_fetches.takes.len() < FETCHES_MAX {
             let deadline_ms = now_ms + wait_ms;
             let take = WaitingTake { target, item: *item, worker, deadline_ms, tried_at: (0, 0) };
@@ -131,11 +131,13 @@ impl Frontend {
         });
         let answer = match attempt {
             Err(answer) => answer,
-            Ok(Ok((receipt, mut events))) => {
-                let pool =
-                    stream.groups().by_name(take.item.selection.name).map_or(0, |it| it.id());
-                stream.forgotten.hide(&mut events, pool);
-                return self.reply_events(take.target, done(at, [receipt, 0, 0]), events);
+            Ok(Ok((receipt, events))) => {
+                return self.reply_events(
+                    take.target,
+                    &take.item,
+                    done(at, [receipt, 0, 0]),
+                    events,
+                );
             }
             Ok(Err(PoolShortage::NeedsFiles(from))) => {
                 self.event_fetches.request_file_read(EventFileRead::Events(from));
@@ -157,7 +159,16 @@ impl Frontend {
         self.replies.push(FrameReply { target, items });
     }
 
-    fn reply_events(&mut self, target: ReplyTarget, answer: Answer, events: SelectedEvents) {
+    fn reply_events(
+        &mut self,
+        target: ReplyTarget,
+        item: &TakeItem,
+        answer: Answer,
+        mut events: SelectedEvents,
+    ) {
+        let stream = &self.published.stream;
+        let pool = stream.groups().by_name(item.selection.name).map_or(0, |it| it.id());
+        stream.forgotten.hide(&mut events, pool);
         self.counts.delivered_events += events.records.len() as u64;
         let header = DeliveryHeader::new(answer, 0, 0, 0);
         let items = ReplyItems::Delivery(header, events.records, events.texts);

@@ -136,7 +136,8 @@ pub struct CountInput<Id> {
     id: Id,
     /// The counted units, including the held ones.
     units: CountValue<0, QUANTITY_MAX>,
-    /// When the units were counted, or 0 for now. Later sales are subtracted. A product with sales needs it.
+    /// When the units were counted, or 0 for now. Later sales are subtracted. A product with sales
+    /// needs it.
     taken_ms: Option<TimeValue>,
     /// How many of the counted units were sold, but not shipped. They do not become free.
     unshipped: Option<CountValue<0, QUANTITY_MAX>>,

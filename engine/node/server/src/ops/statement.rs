@@ -295,7 +295,8 @@ mod tests {
                 Some(ProductKey::from(3_u64))
             )
         );
-        assert_eq!(parse_query("", false).unwrap(), (StatementRequest::default(), None));
+        let whole = StatementRequest { parts: ALL_PARTS, ..Default::default() };
+        assert_eq!(parse_query("", false).unwrap(), (whole, None));
         assert_eq!(parse_query("wait_ms=99999999999", false).unwrap().0.wait, WAIT_MAX);
         for query in [
             "at=",

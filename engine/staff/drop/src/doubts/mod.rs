@@ -3,7 +3,7 @@
 //! Commands, files, the console and the ports show their changes to a [`StockReview`]. Each then
 //! asks its person, or refuses and names the answer.
 //!
-//! - `review`: finds the doubts; `loss`: what counts write off; `spellings`: SKUs that exist already
+//! - `review`: finds the doubts; `loss`: what counts write off; `spellings`: SKUs that exist
 
 mod loss;
 mod review;

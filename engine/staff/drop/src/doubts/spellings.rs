@@ -1,5 +1,5 @@
-//! A new SKU that differs from an existing one only in capitals is usually that one. Its units would
-//! then exist twice.
+//! A new SKU that differs from an existing one only in capitals is usually that one. Its units
+//! would then exist twice.
 
 use std::collections::HashSet;
 
@@ -12,8 +12,8 @@ use super::{DoubtKind, StockReview};
 const CHUNK_LEN: usize = 2048;
 
 impl StockReview {
-    /// Adds the products that a change creates. `existing` are the others that it names: a file that
-    /// has both spellings means two products.
+    /// Adds the products that a change creates. `existing` are the others that it names: a file
+    /// that has both spellings means two products.
     ///
     /// # Errors
     /// The cluster does not answer.

@@ -48,7 +48,10 @@ impl DropPlan {
         let [before, after] = [&self.before.terms, &self.after.terms];
         let now_ms = self.after.now_ms;
         for time in idle_skips(&after.calendar, &self.zone, now_ms) {
-            self.warnings.push(drop.remark(format!("skips {time}, but no slot begins then")));
+            // A typing error would let the slot that was meant sell.
+            let is_new = before.calendar.added.skipped_ms != after.calendar.added.skipped_ms;
+            let remarks = if is_new { &mut self.obstacles } else { &mut self.warnings };
+            remarks.push(drop.remark(format!("skips {time}, but no slot begins then")));
         }
         let has_slots = !after.calendar.slots.is_empty();
         match [before, after].map(DropTerms::has_limit_in_all_slots) {

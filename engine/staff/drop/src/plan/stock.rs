@@ -218,7 +218,8 @@ impl DropPlan {
 
     /// Until a unit is sold, the total is what staff see on the shelf.
     fn review_total(&mut self, product: &CatalogueProduct, [from, to]: [u64; 2]) {
-        let (key, sold) = (&product.key, product.sold());
+        let key = &product.key;
+        let sold = product.sold();
         if sold > 0 && !product.is_capacity && !self.options.changes_stock_of(key) {
             let verb = if to > from { "adds" } else { "writes off" };
             self.review.add(DoubtKind::Total.doubt(format!(

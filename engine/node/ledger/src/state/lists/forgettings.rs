@@ -3,27 +3,17 @@
 
 use std::hash::Hasher;
 
-use rkyv::{Archive, Serialize};
 use siphasher::sip::SipHasher13;
 use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::{ReservationId, UserId};
 
-use super::table::WaitLists;
+use super::table::{NotedForgetting, WaitLists};
 use crate::vocabulary::formats::Rules;
 use crate::vocabulary::image_parts::{ArchivedRowSection, ImageError, damaged_if};
 use crate::vocabulary::settings::NOTED_FORGETTINGS_MAX;
 
 /// So many were noted before format 7.
 const OLD_FORGETTINGS_MAX: usize = 4096;
-
-/// That a user was forgotten.
-#[derive(Archive, Serialize, Clone, Copy, Debug)]
-pub struct NotedForgetting {
-    /// The user, or the [owner of a version](owner_of_version).
-    pub user: u64,
-    /// The last event that can have texts of the user.
-    pub sequence: u64,
-}
 
 /// Stands for the former owner of an order that has moved to a forgotten user. She is forgotten in
 /// this order, and in no other.

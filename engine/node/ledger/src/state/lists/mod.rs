@@ -16,8 +16,9 @@ mod queues;
 mod sections;
 mod table;
 
-pub use self::forgettings::{NotedForgetting, owner_of_version};
+pub use self::forgettings::owner_of_version;
 pub(crate) use self::list::{CartList, ListState};
 pub(crate) use self::queues::{QueueKey, UNRANKED, WaitingCart, place_in_room};
 pub(crate) use self::sections::FrozenLists;
+pub use self::table::NotedForgetting;
 pub(crate) use self::table::{ListHashes, ListKeys, WaitLists};

@@ -7,9 +7,9 @@ use sluice_protocol::limits::WAITING_UNITS_MAX;
 use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
-use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{UNRANKED, WaitingCart};
+use super::table::NotedForgetting;
 use super::table::{CARTS_PER_CHUNK, WaitLists, holders};
 use crate::containers::{FrozenChunk, TextTable};
 use crate::state::applied_log::AppliedLog;

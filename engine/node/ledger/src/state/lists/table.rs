@@ -8,7 +8,6 @@ use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::waiting::ListStep;
 use sluice_protocol::{Texts, UserId};
 
-use super::forgettings::NotedForgetting;
 use super::list::{CartList, ListState};
 use super::queues::{CartQueues, WaitingCart};
 use crate::containers::{
@@ -30,6 +29,15 @@ const QUEUE_BYTES_PER_CART: u64 = 28;
 /// Stands for the secret that keeps users from inflating the estimate of a crowd. No rule of a
 /// list reads this estimate.
 const NO_SECRET: [u8; 32] = [0; 32];
+
+/// That a user was forgotten.
+#[derive(rkyv::Archive, rkyv::Serialize, Clone, Copy, Debug)]
+pub struct NotedForgetting {
+    /// The user, or the [owner of a version](crate::owner_of_version).
+    pub user: u64,
+    /// The last event that can have texts of the user.
+    pub sequence: u64,
+}
 
 pub(crate) struct WaitLists {
     /// By id. An ended list stays until each of its carts has had its event.

@@ -14,7 +14,7 @@ use crate::model::applier::ModelApplier;
 impl ModelApplier<'_> {
     pub(super) fn recall_uncovered_offers(&mut self, id: u64) {
         let list = &self.drops().lists[&id];
-        if !list.is_ranked() {
+        if !list.is_ranked() || self.format < 7 {
             return;
         }
         let mut products = Vec::from_iter(self.drops().owner(list.round).offers.keys().copied());
