@@ -84,7 +84,7 @@ it("says that the drop is sold out, and goes on after a restock", LIMIT, async (
   await sluice(`payment settle ${reference} pay-1`);
   await sees(page, "Sold out");
   await inspect(page, "door-sold-out");
-  await sluice("product restock BOOT 1");
+  await sluice("product restock BOOT 1 --delivery DN-1");
   await inShop(page);
 });
 
@@ -127,7 +127,7 @@ it("tells a tab that was away for too long, and joins again on a click", LIMIT, 
   const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });
   await sees(page, "The sale opens soon");
   await page.context().setOffline(true);
-  await sluice("product restock SHOE 1");
+  await sluice("product restock SHOE 1 --delivery DN-2");
   await sluice("drop start drop");
   await inShop(await visit("/checkout"));
   await page.context().setOffline(false);
@@ -142,7 +142,7 @@ it("lets a tab in that has slept through its turn", LIMIT, async (test) => {
   const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });
   await reads(page, "lock your phone for up to 5 min. But while it is locked, others go ahead");
   await page.context().setOffline(true);
-  await sluice("product restock SHOE 1");
+  await sluice("product restock SHOE 1 --delivery DN-3");
   await sluice("drop start drop");
   await inShop(await visit("/checkout"));
   await page.context().setOffline(false);
@@ -166,7 +166,7 @@ it("notices a restock behind a stale cache, and without the timers of the page",
   await sees(page, "Sold out");
   await sluice("drop pause drop --message Restocking");
   await reads(page, "Restocking");
-  await sluice("product restock SHOE 1");
+  await sluice("product restock SHOE 1 --delivery DN-4");
   await sluice("drop resume drop");
   await inShop(page);
 });
@@ -190,7 +190,7 @@ it("keeps an admitted visitor on the page while the shop is down", LIMIT, async 
 it("returns to the address of a Turbo link, also from a template", LIMIT, async (test) => {
   const template = file("turbo.html", `<!doctype html><link rel="icon" href="data:,"><header>Menu</header>{{room}}`);
   const { sluice, door, visit } = await startSite(test, () => ["--template", template]);
-  await sluice("product restock SHOE 1");
+  await sluice("product restock SHOE 1 --delivery DN-5");
   await sluice("drop start drop");
   for (const [name, address] of [["Buy", "/checkout?size=42"], ["Cart", "/checkout/cart"]]) {
     const page = await visit("/turbo");

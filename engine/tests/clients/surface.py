@@ -198,6 +198,8 @@ def respelt(fact: str) -> str:
     """A recording has the types as the Python of its day has printed them."""
     fact = re.sub(r"\*<class '(\w+)'>", r"Unpack[\1]", fact)
     fact = re.sub(r"\bUnion\[(\w+), (.*)\]", r"\1 | \2", fact)
+    # A handler can get one more kind of event.
+    fact = fact.replace("| sluice.shop.CartLost", "| sluice.shop.CartLost | sluice.shop.CustomerForgotten")
     return re.sub(r"~(?=[A-Z])", "", fact)
 
 

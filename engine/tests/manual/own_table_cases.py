@@ -190,7 +190,8 @@ class Guide(unittest.TestCase):
         self.assertEqual((product.free, product.sold), (0, 0))
 
     def test_the_job_revives_no_late_payment_of_a_drop_that_was_handed_back(self) -> None:
-        Path("drop.toml").write_text(f'drop = "sneakers"\nproducts.{SKU} = {{}}\n', encoding="utf-8")
+        drop = f'drop = "sneakers"\non_sale_before = false\nproducts.{SKU} = {{}}\n'
+        Path("drop.toml").write_text(drop, encoding="utf-8")
         self.node.apply("drop.toml", start=True)
         sold, late = self.pay(), self.pay()
         self.shop.place_order(*sold)

@@ -99,7 +99,7 @@ export class History {
   async restock(units) {
     this.log(`a restock of ${units}`);
     this.#stock += units;
-    await this.site.sluice(`product restock SNK-AIR-43 ${units}`);
+    await this.site.sluice(`product restock SNK-AIR-43 ${units} --delivery up-to-${this.#stock}`);
   }
 
   noteDelay(ms) {
