@@ -7,6 +7,8 @@ class Consumer {
         shop.consume("orders", event -> {
             if (event instanceof ItemSold item) {
                 System.out.println("sold " + item.order());
+            } else if (event instanceof CustomerForgotten customer) {
+                System.out.println("erase " + customer.user());
             }
         });
     }

@@ -3,12 +3,14 @@ import signal
 import threading
 
 import sluice
-from sluice.shop import ItemSold, ShopEvent
+from sluice.shop import CustomerForgotten, ItemSold, ShopEvent
 
 
 def handle(event: ShopEvent) -> None:
     if isinstance(event, ItemSold):
         print("sold", event.order, flush=True)
+    elif isinstance(event, CustomerForgotten):
+        print("erase", event.user, flush=True)
 
 
 stop = threading.Event()

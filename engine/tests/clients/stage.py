@@ -131,7 +131,7 @@ class Stage:
     async def apply(self, terms: str) -> None:
         """Puts the product into a drop with these lines in its file."""
         file = f"drop = '{self.name}'\nproducts.{self.name}.quota = 10\n{terms}"
-        await self.ask("POST", "drop-files", file=file)
+        await self.ask("POST", "drop-files", file=file, accept="on_sale")
 
     async def start_drop(self) -> None:
         await self.nodes[0].command("drop", "start", self.name)
