@@ -126,7 +126,7 @@ fn lose_sales(store: &OrderStore, stops_early: bool) {
     assert_eq!(drill.units("PHONE"), json!([50, 0, 50]));
     drill.start_sink();
     assert_eq!(report["catalogue"], if stops_early { "unknown" } else { "restored" });
-    drill.ok("product count PHONE 40; resume --accept-catalogue");
+    drill.ok("product count PHONE 40 --taken-at now; resume --accept-catalogue");
     assert_eq!(drill.buy_phones(100..200), 40);
     drill.assert_equal();
     assert_eq!(drill.store.sum(SOLD), 90);
@@ -143,7 +143,7 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await;
     });
-    drill.ok("product count SHOE-42 4; product restock PHONE 5 --id in-6");
+    drill.ok("product count SHOE-42 4 --taken-at now; product restock PHONE 5 --id in-6");
     assert_eq!(drill.buy_phones(0..5), 5);
     let products = ["SHOE-42", "SHOE-43", "SET", "9", "33", "PHONE"];
     let before = products.map(|product| drill.units(product));
@@ -309,7 +309,7 @@ mod thorough {
         );
         assert_eq!(drill.units("PHONE"), json!([79, 0, 21]));
         drill.start_sink();
-        drill.ok("product count PHONE 78; resume --accept-catalogue");
+        drill.ok("product count PHONE 78 --taken-at now; resume --accept-catalogue");
         assert_eq!(drill.buy_phones(100..200), 78);
         drill.assert_equal();
         assert_eq!(store.sum(SOLD), 99);

@@ -218,7 +218,7 @@ fn an_upload_counts_the_unsold_units_at_its_moment() {
     let mut unanswered = reviewed.clone();
     assert_eq!(unanswered["agreed"][0]["code"], "undated");
     unanswered["agreed"] = json!([]);
-    assert_eq!(crate::console::call_with(&shop.node.ops, &[], "save", &unanswered).0, 409);
+    assert_eq!(call_with(&shop.node.ops, &[], "save", &unanswered).0, 409);
     shop.buy("B CAP=5 --user bob");
     for _ in 0..2 {
         call(&shop, "save", &reviewed);

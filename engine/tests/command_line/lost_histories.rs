@@ -102,7 +102,7 @@ impl RandomShop {
             }
             7 => format!("product restock {product} {units} --id {id}"),
             8 => format!("product write-off {product} 1 --id {id}"),
-            9 => format!("product count {product} {units} --id {id}"),
+            9 => format!("product count {product} {units} --id {id} --taken-at now"),
             10 => self.apply(drop, &format!("products.{product}.quota = {units}")),
             11 => self.apply(drop, &format!("products.{product} = {{}}")) + " --prune",
             12 => self.apply(drop, &format!("limit = {limit}\nproducts.{product} = {{}}")),

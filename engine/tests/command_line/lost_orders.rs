@@ -178,7 +178,7 @@ fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
     let file = drill.path("drop.toml");
     let terms = "drop = 'caps'\nproducts.CAP.stock = 1\nwaiting_list.answer_time = '1h'";
     std::fs::write(&file, terms).unwrap();
-    let apply = format!("apply {} --yes", file.display());
+    let apply = format!("apply {} --accept offers", file.display());
     drill.ok(&format!("{apply}; drop start caps"));
     let enter = |name: &str| format!("cart hold {name} CAP --user {name} --enter");
     drill.ok(&["ann", "bob", "cy", "dee"].map(enter).join(";"));

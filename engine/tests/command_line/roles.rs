@@ -113,7 +113,7 @@ const EXAMPLES: &str = "
     room turn drop --user 3
     room leave drop --user 3 --place $place
     room move drop --user 3 --place $place --to-user 5
-    room export --for-auditor drop --file line.txt
+    room export drop --file line.txt
     ? room verify drop --user 3
     room remove drop --yes
     door capacity room --visitors 1 --rate 1/s

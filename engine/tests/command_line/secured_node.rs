@@ -163,7 +163,7 @@ fn curl_reads_the_ops_port_over_tls() {
     assert_eq!(curl("wrong", &[], "/healthz"), r#"{"ok":true}200"#);
     assert!(curl(&files.token, &[], "/statement").ends_with("403"));
     let statement = curl(&admin, &[], "/statement");
-    assert!(statement.contains("SLUSTMT1") && statement.ends_with("200"), "{statement:?}");
+    assert!(statement.contains("SLUSTMT4") && statement.ends_with("200"), "{statement:?}");
 
     fs::write(&files.accounts, "[monitor").unwrap();
     let is_reported = async || curl(&admin, &[], "/metrics").contains("\nsluice_reload_errors 1\n");

@@ -68,6 +68,9 @@ impl RecordFiles {
         let status = client.restore_status().await?.ok_or_else(not_restored)?;
         let list = self.list.read()?;
         let payments = self.payments.as_deref().map(PaymentList::read).transpose()?;
+        if let Some(payments) = &payments {
+            payments.check_ids(client, &status).await?;
+        }
         let mut saved = SavedRecords { record: None, message_fields: None, list, payments };
         // A cluster that sells takes nothing over, so reading messages would only take time.
         if !self.has_messages() || status.is_selling() {

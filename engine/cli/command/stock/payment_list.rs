@@ -10,14 +10,16 @@ use serde_json::{Value as Json, json};
 use sluice_client::{
     Client, Error, EventKind, ProductKey, ReservationState, RestoreStatus, Start, Status,
 };
+use sluice_input::quote;
 use sluice_protocol::cart::cart_order_id;
-use sluice_protocol::payment::PaymentText;
+use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::restore::payments::{PaymentHead, PaymentState};
 use sluice_protocol::restore::rows::TakeOverRun;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, UserId};
 use sluice_stock_file::orders::{ProviderList, ProviderPayment, read_provider_list};
 
+use crate::command::input::file::usage_error;
 use crate::command::input::list_file::read_list;
 use crate::command::output::{
     CommandError, CommandOutput, grouped, printer, product_json, user_json,
@@ -81,6 +83,33 @@ impl PaymentList {
         read_list(path, "payment", |input| read_provider_list(input, None)).map(Self)
     }
 
+    /// Refuses a list with other ids than the shop has settled with. Each of its payments would
+    /// look like a second one for its cart, and be refunded. Call it before any change.
+    pub(crate) async fn check_ids(
+        &self,
+        client: &Client,
+        status: &RestoreStatus,
+    ) -> Result<(), CommandError> {
+        let ids: HashSet<&str> = self.0.payments.iter().map(|it| it.id.as_str()).collect();
+        let paid = self.0.payments.iter().filter(|it| it.state.has_money());
+        let paid: HashMap<_, _> = paid.map(|it| (it.reference, &it.id)).collect();
+        let sales = last_restored_sales(client, status).await?;
+        let sales = sales.iter().filter_map(|it| Some((*paid.get(&it.reference)?, &it.payment)));
+        let (listed, others): (Vec<_>, Vec<_>) =
+            sales.partition(|(_, known)| ids.contains(known.as_str()));
+        // A few buyers can have paid twice, and once with another provider.
+        let Some((id, known)) = others.first().filter(|_| others.len() > listed.len()) else {
+            return Ok(());
+        };
+        Err(usage_error(format!(
+            "the list has other ids than your shop has settled with, such as {} for the sale of {}. \
+             Export these ids as the column `payment`: those of payments or orders, and not of \
+             their charges or captures. Nothing was changed",
+            quote(id),
+            quote(known)
+        )))
+    }
+
     /// A payment that has bought an order, and that the list lacks: one of `recorded`, or the last
     /// of the restored ledger. So an empty or an old list never counts as complete.
     pub(crate) async fn find_unlisted(
@@ -90,7 +119,9 @@ impl PaymentList {
         recorded: impl Iterator<Item = String>,
     ) -> Result<Option<String>, Error> {
         let ids: HashSet<&str> = self.0.payments.iter().map(|it| it.id.as_str()).collect();
-        let last = last_restored_payment(client, status).await?;
+        let last = last_restored_sales(client, status).await?.pop();
+        let last = last.filter(|it| it.time_ms + LAST_SALE_AGE_MS > status.missing_from_ms());
+        let last = last.map(|sale| sale.payment);
         Ok(recorded.chain(last).find(|id| !ids.contains(id.as_str())))
     }
 
@@ -214,25 +245,36 @@ impl PaymentReport {
     }
 }
 
-async fn last_restored_payment(
+/// A sale that the restored ledger knows.
+struct RestoredSale {
+    reference: Reference,
+    payment: String,
+    time_ms: u64,
+}
+
+/// Those in its last events. The pause allows no read of an order.
+async fn last_restored_sales(
     client: &Client,
     status: &RestoreStatus,
-) -> Result<Option<String>, Error> {
+) -> Result<Vec<RestoredSale>, Error> {
     let end = status.last_known();
     let mut tail = client.tail(Start::After(end.saturating_sub(LAST_SALE_EVENTS))).await?;
-    let mut last = None;
+    let mut sales = Vec::new();
     while tail.last_sequence() < end {
         for (event, texts) in tail.next(Duration::from_secs(1)).await?.with_texts() {
             if event.kind == EventKind::Confirmed
                 && event.sequence <= end
-                && event.time_ms + LAST_SALE_AGE_MS > status.missing_from_ms()
                 && let Some(payment) = texts.fields().payment_text().filter(|it| !it.id.is_empty())
             {
-                last = Some(String::from_utf8_lossy(payment.id).into_owned());
+                sales.push(RestoredSale {
+                    reference: payment.reference,
+                    payment: String::from_utf8_lossy(payment.id).into_owned(),
+                    time_ms: event.time_ms,
+                });
             }
         }
     }
-    Ok(last)
+    Ok(sales)
 }
 
 fn sale_rows(payment: &ProviderPayment) -> Vec<Json> {

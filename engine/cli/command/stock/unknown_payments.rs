@@ -126,6 +126,7 @@ impl PaymentDecideArgs {
                     return Err(CommandError::new(Exit::Usage, "not_restored", why));
                 }
             };
+            list.check_ids(&client, &status).await?;
             let unlisted = list.find_unlisted(&client, &status, std::iter::empty()).await?;
             let mut report = list.decide(&client, &status).await?;
             if unlisted.is_none() {

@@ -84,7 +84,10 @@ testSteps("the deals of the console", {
     await type({ "Count of KETTLE": "35" });
     await Promise.all([page.waitForResponse("**/api/shelves"), field("Count of KETTLE").blur()]);
     assert.equal(await buy("KETTLE", 2), "sold");
-    await save();
+    await button("Review and save").click();
+    await field("These numbers are of now").check();
+    await button("Save the drop", dialog()).click();
+    await link("Edit").waitFor();
     assert.equal(await free("KETTLE"), 33);
   },
 
@@ -191,7 +194,11 @@ testSteps("the deals of the console", {
     await page.getByLabel("Let carts wait for units").check();
     await type({ "Raffle opens, in minutes before the start": "30000d" });
     await inspect("list-editor");
-    await save("time to answer: 1h");
+    await button("Review and save").click();
+    await sees("time to answer: 1h", dialog());
+    await field("The shop learns of the offers in another way").check();
+    await button("Save the drop", dialog()).click();
+    await link("Edit").waitFor();
     sluice("cart hold lot-1 BOOT --user ines --enter");
     await sees("The offers begin at the public start of the drop");
     await sees("Choose a product to see who is next");

@@ -227,7 +227,7 @@ fn events_are_stored_while_no_node_can_seal_its_log() {
 fn a_raffle_keeps_its_entries_and_a_consumer_hears_of_its_draw_after_the_pause() {
     let mut shop = start_shop(&[]);
     shop.write("raffle.toml", RAFFLE);
-    shop.ok("apply raffle.toml; drop postpone sneakers --until +24h --yes");
+    shop.ok("apply raffle.toml --accept offers; drop postpone sneakers --until +24h --yes");
     shop.ok("group create shop --kind confirmed,joined");
     let mut follower = follow(&shop, "--log");
     for user in ["ada", "bob", "cleo"] {
@@ -256,4 +256,22 @@ fn a_raffle_keeps_its_entries_and_a_consumer_hears_of_its_draw_after_the_pause()
     });
     assert!(matches!(ended, Err(None)), "{ended:?}");
     assert_eq!((heard, shop.units("AIR")), (vec![sale, None, None], json!([0, 2, 0])));
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_clock_that_is_set_back_hides_no_newer_backup() {
+    let shop = start_shop(&[]);
+    let mut follower = follow(&shop, "--log");
+    sell(&shop, "ada");
+    restart(&mut follower);
+    sell(&shop, "bob");
+    follower.stop();
+    for extension in ["backup", "log"] {
+        let newest = files(&shop, extension).pop().unwrap();
+        let name = newest.file_name().unwrap().to_str().unwrap();
+        fs::rename(&newest, newest.with_file_name(name.replacen("sluice-2", "sluice-1", 1)))
+            .unwrap();
+    }
+    assert_eq!(verify(&shop, "backups").1["sold"], 2);
 }

@@ -141,7 +141,7 @@ fn a_hold_whose_end_was_lost_gives_way_to_the_sale_of_its_unit() {
         let mut shop = start_shop(&[]);
         shop.write("drop.toml", format!("drop = \"phones\"\nproducts.PHONE = {{ {limit} }}\n"));
         shop.ok(&format!(
-            "product set-stock PHONE {stock}; apply drop.toml --yes; drop start phones --yes"
+            "product set-stock PHONE {stock}; apply drop.toml --accept on_sale; drop start phones"
         ));
         let ([ann, bob], cleo) = lose(
             &mut shop,
@@ -381,4 +381,28 @@ fn a_list_of_orders_sells_no_purchase_again_under_another_id() {
     let report = shop.ok("reconcile --catch-up --orders paid.csv");
     assert_eq!((&report["known"], &report["taken_over"]), (&json!(1), &json!(1)));
     assert_eq!(shop.units("PHONE"), json!([7, 0, 2]));
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_list_with_the_ids_of_charges_is_refused_and_refunds_nothing() {
+    let mut shop = start_shop(&[]);
+    let sell = |shop: &LostShop| {
+        let reference = hold(shop, "ann");
+        assert_eq!(settle(shop, &reference, "ann1"), "sold");
+        reference
+    };
+    let (ann, ()) = lose(&mut shop, sell, |_| ());
+    let assert_refused = |shop: &LostShop, command| {
+        write_list(shop, &[row("ann", "paid", &ann).replace("ann1", "ch_1")]);
+        let before = shop.tail();
+        let (exit, refusal) = shop.run(command);
+        assert!(exit == 2 && refusal.to_string().contains("column `payment`"), "{refusal}");
+        assert_eq!(shop.tail(), before);
+    };
+    assert_refused(&shop, "reconcile --catch-up --payments payments.csv");
+    write_list(&shop, &[row("ann", "paid", &ann)]);
+    shop.ok("reconcile --catch-up --payments payments.csv");
+    shop.sell_again("");
+    assert_refused(&shop, "payment decide payments.csv");
 }

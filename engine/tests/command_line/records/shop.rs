@@ -82,7 +82,8 @@ impl LostShop {
 
     /// The lines of `sluice tail --json`.
     pub fn tail(&self) -> String {
-        let (exit, text) = self.shell("sluice tail --from beginning --no-follow --json");
+        let (exit, text) =
+            self.shell("sluice tail --from beginning --no-follow --json 2>/dev/null");
         assert_eq!(exit, 0, "{text}");
         text
     }

@@ -86,7 +86,10 @@ fn nobody_buys_twice_and_no_unit_is_lost_on_the_way_there_and_back() {
     follow(&[copy, copy, resume].concat());
     sell_in(false);
     shop.import(KEYS, 1, "already_imported");
-    follow(&format!("{} --id second; sluice drop resume sneakers", import.trim_end()));
+    follow(&format!(
+        "{} --id second --accept sold; sluice drop resume sneakers",
+        import.trim_end()
+    ));
     sell_in(true);
     drop(running);
     sold.extend(purchases);

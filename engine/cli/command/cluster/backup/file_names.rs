@@ -4,11 +4,13 @@
 //! up on schedule. Its backups must neither delete nor hide those of the lost one.
 
 use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use sluice_client::ClusterId;
-use sluice_storage::rescue::backup_file::BackupHeader;
+use sluice_storage::rescue::backup_file::{BackupHeader, BackupReader};
+use sluice_storage::rescue::log_file::LogReader;
 
 use crate::command::input::time::Utc;
 
@@ -44,7 +46,8 @@ pub(super) fn cluster_in_name<'a>(path: &'a Path, extension: &str) -> Option<&'a
     stem.rsplit('-').next()
 }
 
-/// The files of each cluster with this extension, the oldest first.
+/// The files of each cluster with this extension, in the order of the log. A clock can be set back,
+/// so the time in a name only decides between files at one position.
 pub(super) fn files_in(
     folder: &Path,
     extension: &str,
@@ -56,6 +59,26 @@ pub(super) fn files_in(
             files.entry(cluster).or_default().push(path);
         }
     }
-    files.values_mut().for_each(|files| files.sort());
+    for files in files.values_mut() {
+        files.sort();
+        // A file that cannot be read stays behind the one with the name before it.
+        let mut position = 0;
+        let placed = files.drain(..).map(|path| {
+            position = position_of(&path).unwrap_or(position);
+            (position, path)
+        });
+        let mut placed: Vec<_> = placed.collect();
+        placed.sort();
+        files.extend(placed.into_iter().map(|(_, path)| path));
+    }
     Ok(files)
+}
+
+/// The last entry that a backup has, or after which a file of changes begins.
+fn position_of(path: &Path) -> Option<u64> {
+    if path.extension()? == LOG_EXTENSION {
+        return Some(LogReader::start(BufReader::new(File::open(path).ok()?)).ok()?.1.after);
+    }
+    let backup = File::open(path.with_extension(BACKUP_EXTENSION)).ok()?;
+    Some(BackupReader::start(backup).ok()?.1.index)
 }
