@@ -47,7 +47,10 @@ mod thorough {
         let plan = shop.import(&format!("{STOCK} --id 2 --dry-run"), 0, "dry_run");
         let old = &plan["actions"][1];
         assert_eq!(json!([old["free_before"], old["free"], old["may_be_sold"]]), json!([0, 5, 1]));
-        assert_eq!(shop.import(&format!("{STOCK} --id 2"), 0, "done")["may_be_sold"], 1);
+        assert_eq!(
+            shop.import(&format!("{STOCK} --id 2 --accept sold"), 0, "done")["may_be_sold"],
+            1
+        );
 
         shop.redis.fill(1100, "'SET','stock:P'..i,1");
         let plan = shop.import(&format!("{STOCK} --id 2 --dry-run"), 0, "dry_run");
