@@ -44,7 +44,7 @@ mod thorough {
             );
         }
         shop.sluice.expect("sluice product show NEW", 1, "unknown_product");
-        let plan = shop.import(&format!("{STOCK} --id 2 --dry-run"), 0, "dry_run");
+        let plan = shop.import(&format!("{STOCK} --id 2 --dry-run"), 2, "doubtful");
         let old = &plan["actions"][1];
         assert_eq!(json!([old["free_before"], old["free"], old["may_be_sold"]]), json!([0, 5, 1]));
         assert_eq!(
