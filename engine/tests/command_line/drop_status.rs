@@ -121,6 +121,13 @@ fn apply_refuses_a_drop_that_would_fill_the_memory() {
     run(until("the obstacle", async || says(plan, "needs about 9 MiB of memory")));
     shop.expect("sluice apply drop.toml --yes", 2, "not_possible");
     shop.expect("sluice product show S0", 1, "unknown_product");
+
+    // Other products can still fill the memory, until the ledger refuses them.
+    apply(&shop, "small", "products.A.stock = 1");
+    let rows: String = (0..30_000).map(|sku| format!("S{sku},1\n")).collect();
+    shop.write("stock.csv", format!("sku,stock\n{rows}"));
+    shop.shell("XDG_STATE_HOME=$PWD sluice product import stock.csv");
+    run(until("an error", async || says("sluice drop check small --json", "memory_full")));
 }
 
 #[test]
