@@ -59,9 +59,8 @@ layouts! {
             /// Without this flag, the ledger chooses a missing round by the time.
             const FLAG_KNOWS_ROUND: u8 = 4;
             /// The lines are the goods of a payment from a provider's list, also after the pause.
-            /// The state is 1 = pending, 2 = authorised, 3 = charged, 4 = sold, 5 = given back, or
-            /// 6 = dismissed by staff. The time is that of the payment. With detail 1, it takes no
-            /// further units.
+            /// The state is 1 = pending, 2 = authorised, 3 = charged, 4 = sold, 5 = given back,
+            /// 6 = dismissed by staff, or 7 = refunded by staff. The time is that of the payment.
             const FLAG_PAYMENT: u8 = 8;
         },
     }
@@ -118,6 +117,8 @@ layouts! {
             const FLAG_HAS_LOG: u32 = 32;
             /// The ledger has had a provider's list of all payments.
             const FLAG_HAS_PAYMENTS: u32 = 64;
+            /// It is deciding the payments of such a list.
+            const FLAG_IS_DECIDING: u32 = 128;
         },
         reserved: [u8; 4] as WireForm::Reserved,
     }
@@ -264,12 +265,23 @@ impl RestoreStatus {
         Self { flags: (self.flags.get() | flags).into(), ..self }
     }
 
-    /// Adds whether the ledger has had the log of its backup, and a list of all payments.
+    /// Adds whether the ledger has had the log of its backup and a list of all payments, and
+    /// whether it is deciding these.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_sources(self, has_log: bool, has_payments: bool) -> Self {
-        let flags = flags_where([(has_log, FLAG_HAS_LOG), (has_payments, FLAG_HAS_PAYMENTS)]);
+    pub fn with_sources(self, has_log: bool, has_payments: bool, is_deciding: bool) -> Self {
+        let flags = flags_where([
+            (has_log, FLAG_HAS_LOG),
+            (has_payments, FLAG_HAS_PAYMENTS),
+            (is_deciding, FLAG_IS_DECIDING),
+        ]);
         Self { flags: (self.flags.get() | flags).into(), ..self }
+    }
+
+    /// Whether the cluster is deciding the payments of a list. It goes on by itself.
+    #[doc(hidden)]
+    pub fn is_deciding(&self) -> bool {
+        self.flags.get() & FLAG_IS_DECIDING != 0
     }
 
     /// Whether the restore has applied a log, and so has all that happened up to its last entry.

@@ -12,7 +12,7 @@ use sluice_server::http_client::{OpsBody, OpsCredentials};
 use sluice_server::tls_mismatch::TlsMismatch;
 
 use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
-use super::input::arguments::OpsAddress;
+use super::input::arguments::{OpsAddress, parse_ops_address};
 use super::output::{CommandError, Exit};
 use super::server_client::ServerArgs;
 
@@ -25,6 +25,28 @@ const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How many bytes of an error response are read.
 const ERROR_BODY_BYTES_MAX: u64 = 64 * 1024;
+
+/// The flag of a command that reads one ops port.
+#[derive(Debug, clap::Args)]
+pub(super) struct OpsArgs {
+    /// Ops ports of one or more nodes, separated by commas. The first that serves is read
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "SLUICE_OPS",
+        hide_env_values = true,
+        default_value = "127.0.0.1:7480",
+        value_delimiter = ',',
+        value_parser = parse_ops_address
+    )]
+    pub(super) ops: Vec<OpsAddress>,
+}
+
+impl OpsArgs {
+    pub(super) fn choose(&self, remote: &ServerArgs) -> Result<OpsClient<'_>, CommandError> {
+        OpsClient::choose(&self.ops, remote.credentials(), remote.deadline())
+    }
+}
 
 /// The ops port of one node, and the credentials for it.
 pub(super) struct OpsClient<'a> {
@@ -52,6 +74,13 @@ impl<'a> OpsClient<'a> {
         // The operating system rejects a socket timeout of 0.
         let timeout = timeout.max(Duration::from_millis(1));
         Ok(Self { address: &ops.address, credentials, timeout })
+    }
+
+    /// For a node that this process has started.
+    #[cfg(feature = "full")]
+    pub(super) fn with_token(address: &'a str, token: &str, timeout: Duration) -> Self {
+        let credentials = OpsCredentials { token: token.to_owned(), tls: None };
+        Self { address, credentials, timeout }
     }
 
     /// Chooses the first node that reaches a leader, or else the first that answers at all.

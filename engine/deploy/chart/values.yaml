@@ -123,12 +123,11 @@ connectors: []
 backup:
   # An existing PersistentVolumeClaim. Without it, there are no backups.
   claim: ""
-  schedule: "*/15 * * * *"
-  # With true, a pod also stores the log after each backup. It uses `every`, and not `schedule`.
-  log: false
-  # The same with events in place of the log, for a catch-up with --messages.
-  follow: false
+  # A pod takes a backup at each `every`, and stores the log in between.
+  follow: true
   every: 15m
+  # Without `follow`, a job takes the backups, and a restore lacks all since the last one.
+  schedule: "*/15 * * * *"
   keep: 96
   resources:
     requests: {cpu: 100m, memory: 128Mi}

@@ -45,7 +45,7 @@ VALUES = {
     "nodes": {"minReadySeconds": 3, "settings": {"cluster": {"records_max": 2_000_000}}},
     "front": {"enabled": True, "autoscaler": {"maxReplicas": 3}},
     "connectors": [{"name": "orders", "args": ["postgres-sink"], "envFrom": [{"secretRef": {"name": "database"}}]}],
-    "backup": {"claim": "backups", "schedule": "* * * * *"},
+    "backup": {"claim": "backups", "follow": False, "schedule": "* * * * *"},
     "monitoring": {"podMonitor": True, "rules": True, "dashboard": True},
 }
 
@@ -298,7 +298,7 @@ class Scenario:
         wait_for("nodes that wait", lambda: "peers.founded_mark" in Path("logs/sluice-0").read_text())
 
     def restore_a_followed_backup(self) -> None:
-        upgrade("backup.log=true,backup.every=1h")
+        upgrade("backup.follow=true,backup.every=1h")
         wait_for("a log", lambda: list(disk("backups").glob("*.log")))
         with self.selling():
             file = max(disk("backups").glob("*.log")).with_suffix(".backup")

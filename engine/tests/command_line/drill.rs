@@ -84,10 +84,15 @@ fn a_drill_reports_what_comes_back_and_contacts_no_old_node() {
     let old_port = wait_for_value("the old port", || TcpListener::bind(&address).ok());
     old_port.set_nonblocking(true).unwrap();
     shop.0.serve("data", &[]);
-    let orders =
-        "order,user,product,quantity,state\nA#1,ann,CONSOLE,1,paid\nB#1,bob,CONSOLE,1,paid\n";
-    fs::write(shop.path("orders.csv"), orders).unwrap();
-    let report = shop.drill("backup --orders orders.csv", 0);
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let row = |cart: &str, user: &str, sale: &Value| {
+        let [payment, reference] = ["payment", "reference"].map(|it| sale[it].as_str().unwrap());
+        format!(r#"{payment},paid,{now},{reference},{cart},{user},"{{""CONSOLE"": 1}}""#)
+    };
+    let rows = [row("A", "ann", &shop.ok("cart show A")), row("B", "bob", &shop.ok("cart show B"))];
+    let list = format!("payment,state,time,reference,cart,user,items\n{}", rows.join("\n"));
+    fs::write(shop.path("payments.csv"), list).unwrap();
+    let report = shop.drill("backup --payments payments.csv", 0);
     let figures = ["outcome", "sold_in_backup", "sold", "free"].map(|name| report[name].clone());
     assert_eq!(json!(figures), json!(["rehearsed", 1, 2, 1]), "{report}");
     assert!(old_port.accept().is_err());

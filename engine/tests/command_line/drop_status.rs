@@ -164,7 +164,7 @@ fn a_backup_without_a_key_warns_once_there_is_a_secret() {
 }
 
 #[test]
-fn a_following_backup_gets_each_new_secret_before_the_drop_is_ready() {
+fn a_following_backup_has_each_new_secret_in_its_log() {
     let shop = TestShop::start();
     shop.write("key", "ab".repeat(32));
     let shop = shop.restart_with(&["--backup-key-file", "key"]);
@@ -182,11 +182,11 @@ fn a_following_backup_gets_each_new_secret_before_the_drop_is_ready() {
     apply(&shop, "hats", "products.B.stock = 5");
     expect_backups(1);
     apply(&shop, "shoes", "waiting_room.rate = '5/s'\nproducts.A.stock = 5");
-    expect_backups(2);
-    let drill = shop.run("sluice drill backups --messages backups --backup-key-file key --json");
-    assert!(!drill.contains("needs_apply"), "{drill}");
+    expect_backups(1);
+    let drill = shop.run("sluice drill backups --backup-key-file key --json");
+    assert!(drill.contains(r#""products":2"#) && drill.contains("complete"), "{drill}");
     shop.run("sluice drop try shoes --tester ada");
-    expect_backups(2);
+    expect_backups(1);
 }
 
 #[test]

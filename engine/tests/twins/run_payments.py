@@ -7,7 +7,7 @@ Buyers use old tabs, share browsers, log in, pay twice or days late, and use slo
 refused cards. Webhooks and returns repeat, captures fail, the shop crashes, and staff cancel or
 exchange.
 
-Others enter the raffle of its guide, which lasts across the outage if the catch-up has each event.
+Others enter the raffle of its guide, which lasts across the outage.
 Its draw is secret, so a seed does not repeat these steps. No offer expires.
 
     first      forgets nothing, and the shop reaches it through a front node
@@ -28,7 +28,6 @@ import tempfile
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
-from copy import deepcopy
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -39,12 +38,11 @@ from payments.entrants import Entrants
 from payments.facts import BANNED_CARD, DROP, STOCKS
 from payments.oracle import ONE_CHARGE, ONE_ORDER, TRUE_CAUSE, Oracle, now_ms
 from payments.raffle import Raffle
-from payments.sources import COMPLETE, INCOMPLETE, SourcedTwin
+from payments.sources import SOURCES, SourcedTwin
 from payments.tutorial import CarelessTutorial, Tutorial
 from programs import Postgres, until
-from sluice.shop import HeldCart
 from steps import HOUR_MS, Call, Moment, is_success, path
-from twin import BYGONE, FOR_EVER_MS, Site
+from twin import FOR_EVER_MS, Site
 
 NODES = ["first", "aged", "careless"]
 RETENTION_MS = 3000
@@ -52,6 +50,7 @@ DAY_STEPS = 120
 # The history goes on until it has had each of these, but not for ever.
 DAYS_MAX = 30
 CASES = {"sold", "sold late", "double click", "hold paid", "held again", "crash"}
+CASES |= {"failed payment", "exchange", "time promised"}
 CASES |= {f"repeated {it}" for it in ("sold", "returned", "refund", "return")}
 CASES |= {
     f"refund {it}" for it in ("paid_twice", "sold_out", "limit_reached", "banned", "cancelled")
@@ -89,47 +88,16 @@ def restore_whole(twin: SourcedTwin, buyers: Buyers) -> None:
     twin.resume(gone, "--accept-risk")
 
 
-def restore_with_list(twin: SourcedTwin, buyers: Buyers) -> None:
-    oracle, tutorial = buyers.oracle, buyers.tutorial
-    if twin.has_table:
-        buyers.run(DAY_STEPS // 2)
-    twin.stop_recording()
-    known = deepcopy(oracle.carts)
-    held = {it.order for it in map(tutorial.shop.show, known) if isinstance(it, HeldCart)}
-    tutorial.log("the events end")
-    buyers.run(DAY_STEPS // 2)
-    gone = twin.restore_backup()
-    if twin.has_table:
-        twin.catch_up(twin.source_flag)
-    tutorial.log(twin.catch_up(f"--orders={twin.write_list(oracle.sales())}"))
-    oracle.roll_back(known, held, has_ids=twin.source != "bare_list")
-    # A lost release has left its hold. The warehouse finds units for it, so that none is cancelled.
-    for product in STOCKS:
-        oracle.stocks[product] = max(oracle.stocks[product], oracle.taken(product))
-    for product in [*STOCKS, BYGONE]:
-        unsold = oracle.stocks[product] - sum(it.kept()[product] for it in oracle.sales())
-        flags = ["--taken-at=now", "--accept-loss=1000000"]
-        assert twin.command("product", "count", product, str(unsold), *flags)["ok"]
-    twin.resume(gone)
-    for sent in tutorial.returns.copy():
-        tutorial.take_back(*sent)
-
-
 def pass_outage(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
-    if twin.source not in INCOMPLETE:
-        entrants.begin()
+    entrants.begin()
     if not twin.is_cluster:
         twin.perform(Moment.OUTAGE)
         return
-    twin.back_up()
+    twin.perform(Moment.BACKUP)
     buyers.tutorial.log("backup")
-    if twin.source in COMPLETE:
-        entrants.run_after_backup()
-        restore_whole(twin, buyers)
-        entrants.send_lost_entries()
-    else:
-        restore_with_list(twin, buyers)
-        entrants.begin()
+    entrants.run_after_backup()
+    restore_whole(twin, buyers)
+    entrants.send_lost_entries()
     buyers.oracle.restored()
 
 
@@ -140,8 +108,6 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     pass_night(twin, buyers)
     buyers.run(buyers.random.randrange(DAY_STEPS))
     cases = CASES | ({"refund too_late"} if twin.retention_ms < FOR_EVER_MS else set())
-    if buyers.tutorial.has_whole_source:
-        cases |= {"failed payment", "exchange", "time promised"}
     if twin.is_cluster:
         cases |= {"unknown lost"}
     pass_outage(twin, buyers, entrants)
@@ -163,14 +129,10 @@ def play(twin: SourcedTwin, buyers: Buyers, entrants: Entrants) -> None:
     raffle.repeat_events()
     raffle.check_charges()
     entrants.check_carts()
-    if twin.source not in INCOMPLETE:
-        events = twin.read_events()
-        audit.check_raffle_events(raffle, events)
-        others = [it for it in events if it.get("reference") not in raffle.carts.offers]
-        audit.check_events(oracle, others)
-    if twin.source == "lagging":
-        twin.wait_for_sink()
-        twin.command("reconcile", "--repair", twin.source_flag, twin.ops_flag)
+    events = twin.read_events()
+    audit.check_raffle_events(raffle, events)
+    others = [it for it in events if it.get("reference") not in raffle.carts.offers]
+    audit.check_events(oracle, others)
     if twin.has_table:
         differences = twin.perform(Moment.RECONCILE)
         oracle.require(not differences, ONE_ORDER, "the tables differ", differences)
@@ -197,7 +159,6 @@ def is_right(site: Site, seed: int, name: str) -> bool:
             address = twin.start_front() if name == "first" else twin.nodes[0]["http-listen"]
             kind = CarelessTutorial if name == "careless" else Tutorial
             tutorial = kind(twin, address, oracle, partial(print, file=log))
-            tutorial.has_whole_source = name not in INCOMPLETE
             with tutorial.shop:
                 if name == "careless":
                     play_carelessly(Buyers(tutorial, Random(seed), only_buys=True))
@@ -220,7 +181,7 @@ def is_right(site: Site, seed: int, name: str) -> bool:
 
 
 def main() -> int:
-    names = NODES + COMPLETE + INCOMPLETE
+    names = NODES + SOURCES
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )

@@ -4,19 +4,20 @@ Each charge must still end as one parcel or one refund. No quota, stock or limit
 winner of the raffle hears of her offer, and a buyer who returns with her cart cannot pay again.
 
 Units are scarce. Buyers change and release carts, pay in old tabs, by card or by debit, and also
-during the outage. The shop crashes between an answer and its capture or refund.
+during the outage. The shop crashes between an answer and its capture or refund, captures fail, and
+parcels come back. A crowd clicks after each step of the staff.
 
     table   the log ends first, then the table, then the cluster; the catch-up has the table and
             the provider's list
     list    the catch-up has only the list
     later   the cluster resumes without it, and `sluice payment decide` gets it
-    events  a backup with events, and a list of the paid orders: the checks must fail for some seed
+    short   the list lacks the payments of the last instant: the checks must fail for some seed
 
-With an even seed, the ledger forgets ended holds before the buyers return.
+With an even seed, the ledger forgets ended holds before the buyers return, and the list has no
+column `order`.
 """
 
 import argparse
-import csv
 import shutil
 import signal
 import sys
@@ -32,7 +33,7 @@ from restores.shop import GROUP, Shop
 from steps import Call, Moment
 from twin import FOR_EVER_MS, Site, Twin
 
-MODES = ["table", "list", "later", "events"]
+MODES = ["table", "list", "later", "short"]
 RETENTION_MS = 5000
 
 
@@ -40,6 +41,7 @@ class LostTwin(Twin):
     def __init__(self, site: Site, mode: str, seed: int) -> None:
         super().__init__(site, mode, 3, FOR_EVER_MS if seed % 2 else RETENTION_MS)
         self.mode = mode
+        self.has_orders = seed % 2 == 1
 
     def ok(self, *words: str) -> Json:
         result = self.command(*words)
@@ -57,9 +59,8 @@ class LostTwin(Twin):
         folder = self.folder / "backup"
         folder.mkdir()
         words = ["backup", str(folder), "--follow", self.ops_flag, self.server_flag()]
-        words += ["--log"] * (self.mode != "events")
         self.processes.append(start([self.site.sluice, *words], self.folder / "backup.log"))
-        until("a backup is taken", lambda: [*folder.glob("*.log"), *folder.glob("*.jsonl")])
+        until("a backup is taken", lambda: list(folder.glob("*.log")))
 
     def stop_following(self) -> int:
         """Returns the last event that is stored."""
@@ -78,42 +79,48 @@ class LostTwin(Twin):
         stop(self.processes.pop(), signal.SIGKILL)
 
 
-def catch_up(twin: LostTwin, shop: Shop, gone: str) -> None:
-    payments = str(shop.export(twin.folder / "payments.csv"))
+def catch_up(twin: LostTwin, shop: Shop, gone: str, logged: int) -> list[str]:
+    """`logged` payments were created before the end of the log. Returns the faults."""
+    rows = logged if twin.mode == "short" else len(shop.payments)
+    payments = str(shop.export(twin.folder / "payments.csv", rows, twin.has_orders))
     resume = ["resume", "--accept-risk", "--grace=0s", gone]
-    if twin.mode == "events":
-        catch_up_from_events(twin, shop)
-        twin.ok(*resume, "--accept-catalogue")
-    elif twin.mode == "later":
+    if twin.mode == "later":
         twin.ok(*resume, "--skip-catch-up")
-        shop.deliver_webhooks()
-        listed = twin.ok("payment", "unknown", twin.ops_flag)["payments"]
-        assert {it["payment"] for it in listed} == shop.unknown, listed
-        twin.ok("payment", "decide", payments)
+        plan = twin.ok("payment", "decide", payments, "--yes", twin.ops_flag)
     else:
         tables = [twin.source_flag] * (twin.mode == "table")
-        report = twin.ok("reconcile", "--catch-up", *tables, f"--payments={payments}")
-        shop.seen.update({name: report[name] for name in ("payments_sold", "payments_held")})
-        shop.check_sales(report["sales_to_check"])
-        twin.ok(*resume)
+        plan = twin.command("reconcile", "--catch-up", *tables, f"--payments={payments}", twin.ops_flag)
+        assert plan["outcome"] == "caught_up" and plan["ok"] == (plan["all_findings"] == 0), plan
         if tables:
             twin.start_sink()
-        # A debit can have come after its hold was released, and its unit was sold again.
-        if any(it["finding"] == "unknown" for it in report.get("payment_findings", [])):
-            shop.seen["decided later"] += 1
-            twin.ok("payment", "decide", payments)
+        twin.ok(*resume, *tables, twin.ops_flag)
+    shop.seen.update({name: plan[name] for name in ("payments_sold", "payments_unknown")})
+    shop.check_sales(plan.get("sales_to_check", []))
+    planned = {it["payment"] for it in plan.get("payment_findings", [])}
+    return [f"the plan has not named {it}" for it in unknown_payments(twin) - planned]
 
 
-def catch_up_from_events(twin: LostTwin, shop: Shop) -> None:
-    twin.ok("reconcile", "--catch-up", f"--messages={twin.folder / 'backup'}")
-    with (twin.folder / "paid.csv").open("w", encoding="utf-8", newline="") as file:
-        writer = csv.writer(file)
-        writer.writerow(["order", "user", "product", "quantity", "reference", "payment"])
-        paid = {it.cart: it for it in shop.payments.values() if it.id in shop.shipped}
-        for it in paid.values():
-            for item in it.items.items():
-                writer.writerow([f"{it.cart}#1", it.user, *item, it.reference, it.id])
-    twin.command("reconcile", "--catch-up", f"--orders={file.name}", "--doubtful-orders=take")
+def unknown_payments(twin: LostTwin) -> set[str]:
+    return {it["payment"] for it in twin.ok("payment", "unknown", twin.ops_flag)["payments"]}
+
+
+def decide(twin: LostTwin, shop: Shop, buyers: Buyers) -> None:
+    """Staff do what the findings say. Their order system knows which payments have had `sold`."""
+    for payment in shop.payments.values():
+        if payment.heard == "Sold" and payment.state in ("voided", "refunded"):
+            shop.take_back(payment)
+    buyers.click(20)
+    undecided = unknown_payments(twin)
+    for payment in [it for it in shop.payments.values() if it.id in undecided]:
+        if payment.heard == "Sold":
+            twin.command("payment", "settle", payment.reference, payment.id, "--anew")
+        elif payment.state == "paid":
+            payment.state = "refunded"
+    buyers.click(20)
+    payments = str(shop.export(twin.folder / "newer.csv", len(shop.payments), twin.has_orders))
+    words = ["payment", "decide", payments, twin.ops_flag]
+    refunds = twin.command(*words)["payments_to_refund"]
+    shop.seen["refunds by staff"] += twin.ok(*words, f"--accept-refunds={refunds}").get("refunded", 0)
 
 
 def play(twin: LostTwin, shop: Shop, buyers: Buyers) -> list[str]:
@@ -125,7 +132,7 @@ def play(twin: LostTwin, shop: Shop, buyers: Buyers) -> list[str]:
     shop.consume()
     buyers.enter_raffle(10)
     buyers.run(20)
-    last = twin.stop_following()
+    last, logged = twin.stop_following(), len(shop.payments)
 
     buyers.run(60)
     twin.ok("drop", "start", "raffle", "--yes")
@@ -139,7 +146,10 @@ def play(twin: LostTwin, shop: Shop, buyers: Buyers) -> list[str]:
     for _ in range(5):
         buyers.pay()
     shop.crashes = False
-    catch_up(twin, shop, gone)
+    faults = catch_up(twin, shop, gone, logged)
+    buyers.click(20)
+    if twin.mode != "short":
+        decide(twin, shop, buyers)
 
     # Staff repeat what they did in the last instant.
     twin.command("drop", "start", "raffle", "--yes")
@@ -148,19 +158,17 @@ def play(twin: LostTwin, shop: Shop, buyers: Buyers) -> list[str]:
     if twin.retention_ms < FOR_EVER_MS:
         morning_ms = twin.ledger_ms() + twin.retention_ms
         until("the night ends", lambda: twin.ledger_ms() > morning_ms, 0.5)
-    faults = buyers.come_back()
+    faults += buyers.come_back()
     buyers.run(200)
     shop.deliver_webhooks()
     shop.consume()
-    faults += buyers.audit()
+    faults += buyers.audit() + shop.faults
     for payment, sequences in shop.sales.items():
         if min(sequences, default=last + 1) <= last < max(sequences, default=0):
             faults.append(f"the sale of {payment} has come with new sequences: {sequences}")
-    if twin.mode != "events":
-        faults += map(str, twin.ok("payment", "unknown", twin.ops_flag)["payments"])
+    faults += unknown_payments(twin)
     if twin.mode == "table":
         twin.wait_for_sink()
-        twin.command("reconcile", "--repair", twin.source_flag, twin.ops_flag)
         faults += map(str, twin.perform(Moment.RECONCILE).values())
     return faults
 
@@ -179,7 +187,7 @@ def faults_of(site: Site, seed: int, mode: str) -> list[str] | None:
             print(f"seed {seed}, {twin.folder.name}: {traceback.format_exc(limit=6)}")
             return None
     print(f"seed {seed}, {twin.folder.name}: {dict(sorted(shop.seen.items()))}", flush=True)
-    word, shown = ("as expected", 1) if mode == "events" else ("BROKEN", 10)
+    word, shown = ("as expected", 1) if mode == "short" else ("BROKEN", 10)
     print("".join(f"  {word}: {fault}\n" for fault in faults[:shown]), end="")
     return faults
 
@@ -202,10 +210,10 @@ def main() -> int:
     failed = [
         f"{mode} with seed {seed}"
         for (seed, mode), faults in found.items()
-        if faults is None or (faults and mode != "events")
+        if faults is None or (faults and mode != "short")
     ]
-    if "events" in options.modes and not any(found[seed, "events"] for seed in options.seeds):
-        failed.append("the checks have accepted a catch-up from events")
+    if "short" in options.modes and not any(found[seed, "short"] for seed in options.seeds):
+        failed.append("the checks have accepted a list that lacks payments")
     if failed:
         print(f"the books are wrong: {', '.join(failed)}")
         return 1

@@ -6,11 +6,8 @@ use super::{FLAG_PAYMENT, TakeOverItem};
 use crate::status::byte_enum;
 use crate::{ProductId, ReservationId, UserId};
 
-/// The detail of a payment that takes no units which its cart lacks.
-const DETAIL_OWN_UNITS: u32 = 1;
-
 byte_enum! {
-    /// What a provider says about a payment.
+    /// What a provider says about a payment. It can only move on to a later one of these.
     PaymentState {
         /// It may still succeed, so no shop has settled it.
         Pending = 1,
@@ -24,6 +21,8 @@ byte_enum! {
         GivenBack = 5,
         /// Staff have dealt with a payment that has got `unknown`. This needs no restore.
         Dismissed = 6,
+        /// Staff have decided that such a payment must be refunded.
+        Refused = 7,
     }
 }
 
@@ -37,8 +36,6 @@ pub struct PaymentHead {
     pub state: PaymentState,
     /// When the provider has created the payment.
     pub time_ms: u64,
-    /// Whether it waits for a later request unless its cart still holds the goods.
-    pub needs_own_units: bool,
 }
 
 impl PaymentState {
@@ -46,13 +43,17 @@ impl PaymentState {
     pub fn has_money(self) -> bool {
         matches!(self, Self::Charged | Self::Sold)
     }
+
+    /// Whether a shop can have settled it, and has not given it back.
+    pub fn is_live(self) -> bool {
+        self == Self::Authorised || self.has_money()
+    }
 }
 
 impl PaymentHead {
     /// One item for each product and its units. Unknown goods get one without a product.
     pub fn items(&self, goods: &[(ProductId, u32)]) -> Vec<TakeOverItem> {
         let goods = if goods.is_empty() { &[(ProductId(0), 0)] } else { goods };
-        let detail = if self.needs_own_units { DETAIL_OWN_UNITS } else { 0 };
         let item = |(&(product, units), line): (&(ProductId, u32), u16)| TakeOverItem {
             id: self.cart.0.into(),
             product: product.0.into(),
@@ -60,7 +61,7 @@ impl PaymentHead {
             sequence: 0.into(),
             time_ms: self.time_ms.into(),
             quantity: units.into(),
-            detail: detail.into(),
+            detail: 0.into(),
             version: 0.into(),
             line: line.into(),
             lines: (goods.len() as u16).into(),
@@ -84,7 +85,6 @@ impl TakeOverItem {
             user: self.user(),
             state: PaymentState::from_byte(self.state)?,
             time_ms: self.time_ms(),
-            needs_own_units: self.detail() == DETAIL_OWN_UNITS,
         })
     }
 }

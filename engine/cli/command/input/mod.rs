@@ -2,7 +2,7 @@
 //!
 //! - `arguments`: ids, numbers and addresses
 //! - [`time`]: times, durations and positions in the stream
-//! - `file`: a file or standard input; `list_file`: one with orders or payments
+//! - `file`: a file or standard input
 //! - `doubts`: the answers to a doubt about a change
 //! - `question`: the answer of a person
 //! - `signals`: the signal to stop
@@ -12,7 +12,6 @@ pub(super) mod arguments;
 pub(crate) mod buyer_keys;
 pub(super) mod doubts;
 pub(super) mod file;
-pub(super) mod list_file;
 pub(super) mod question;
 pub(super) mod signals;
 pub mod time;

@@ -64,7 +64,7 @@ impl ServiceArgs {
         folder: &mut ProductionFolder,
         hosts: &ProductionHosts,
     ) -> Result<Vec<HostService>, CommandError> {
-        folder.put_once("shared/backup/backup.env", "ARGUMENTS=--log --every 1h --keep 48\n");
+        folder.put_once("shared/backup/backup.env", "ARGUMENTS=--every 1h --keep 48\n");
         self.add_door(folder, hosts)?;
         self.add_sink(folder)?;
         if folder.has(RULES) {

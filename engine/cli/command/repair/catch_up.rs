@@ -5,90 +5,68 @@
 use serde_json::{Value as Json, json};
 use sluice_client::{Client, Operation, ReservationKey, RestoreStatus, Status};
 use sluice_sink::reconcile::catch_up::{CatchUpError, CatchUpReport, catch_up, finish, take_over};
-use sluice_sink::reconcile::catch_up_report::CatalogueDoubt;
 use sluice_sink::reconcile::record::Record;
 use sluice_sink::reconcile::session::OrderDatabase;
 
-use super::last_instant;
+use super::last_instant::{self, CheckedList};
 use super::lost_catalogue;
 use super::reconcile_databases::in_shard;
 use super::record_files::SavedRecords;
 use super::records::messages;
 use super::restore_output::{missing_from, not_restored};
+use crate::command::ops_client::OpsClient;
 use crate::command::output::{CommandError, CommandOutput, Exit, grouped, printer, product_json};
 
 /// A catch-up with more orders prints a line for each tenth of them.
 const SILENT_ORDERS_MAX: usize = 4096;
 
+const PLAN_NOTE: &str = "The payments are a plan, which `sluice resume` carries out. Until then, a \
+    newer list or a return changes it. Run this command again to see how.";
+
 const AFTER_LOG_NOTE: &str = "Changes of staff from the time above on may be missing. If no sale is, \
     run `sluice resume --accept-risk`. If you are not sure, count the products instead.";
 
-/// Catches up from the tables, and then from a list of orders. Lists at most `limit` findings.
-pub(super) async fn run(
-    client: &Client,
-    databases: &mut [OrderDatabase<'_>],
-    saved: SavedRecords<'_>,
+/// Catches up from the tables, or else from the record in `saved`, and then from its payments.
+/// Lists at most `limit` findings.
+pub(crate) async fn run(
+    (client, ops): (&Client, &OpsClient<'_>),
+    databases: Option<&mut [OrderDatabase<'_>]>,
+    saved: SavedRecords,
     limit: usize,
 ) -> Result<CommandOutput, CommandError> {
-    match catch_up(client, databases, progress()).await {
-        Ok((report, _)) => complete(client, report, saved, limit).await,
-        Err(error) => failure(error),
-    }
-}
-
-/// Like [`run`], from the record in `saved`. It writes only to the cluster.
-pub(crate) async fn run_without_tables(
-    client: &Client,
-    mut saved: SavedRecords<'_>,
-    limit: usize,
-) -> Result<CommandOutput, CommandError> {
-    let record = saved.record.take().unwrap_or_else(|| Record::from_rows(Vec::new()));
-    match take_over(client, record, progress()).await {
-        Ok(report) => complete(client, report, saved, limit).await,
-        Err(error) => failure(error),
-    }
-}
-
-/// A list comes last, because the other records are more exact, and may create its products.
-async fn complete(
-    client: &Client,
-    mut report: CatchUpReport,
-    saved: SavedRecords<'_>,
-    limit: usize,
-) -> Result<CommandOutput, CommandError> {
-    let status = client.restore_status().await?.ok_or_else(not_restored)?;
-    let mut listed = None;
-    if let Some(list) = saved.list
-        && !status.is_selling()
-    {
-        let taken_before = report.taken_over;
-        let result = list.take_over(client, &status, &mut report).await;
-        if report.taken_over > taken_before {
-            // The other records end before the list, so they can lack changes of that time too.
-            report.doubts.insert(CatalogueDoubt::OnlyOrders);
+    let is_paused = !client.restore_status().await?.ok_or_else(not_restored)?.is_selling();
+    let list = saved.payments.as_ref().filter(|_| is_paused);
+    let list = list.map(|list| CheckedList::new(list, ops, client)).transpose()?;
+    let taken = match databases {
+        Some(databases) => catch_up(client, databases, progress()).await.map(|(it, _)| it),
+        None => {
+            let record = saved.record.unwrap_or_else(|| Record::from_rows(Vec::new()));
+            take_over(client, record, progress()).await
         }
-        listed = Some(result.map_err(|error| error.naming_limit(Operation::Restock))?);
-    }
-    let mut payments = None;
-    if let Some(list) = saved.payments.filter(|_| !status.is_selling()) {
-        let decided = last_instant::decide_payments(&list, client, &status, &mut report).await;
-        payments =
-            Some(decided.map_err(|it| CommandError::from(it).naming_limit(Operation::Restock))?);
-    }
+    };
+    let mut report = match taken {
+        Ok(report) => report,
+        Err(error) => return failure(error),
+    };
+    // A list comes last, because the other records are more exact, and may create its products.
+    let plan = match list {
+        Some(list) => Some(list.enter(client, &mut report).await?),
+        None => None,
+    };
     let status = match finish(client, &report).await {
         Ok(status) => status,
         Err(error) => return failure(error),
     };
-    let different = listed.as_ref().map_or(&[][..], |listed| &listed.different);
-    let mut output = summary(&report, &status, different, limit);
+    let sales = last_instant::sales_to_check(&report.sales, plan.as_ref());
+    let payment_findings = plan.as_ref().map_or(0, |plan| plan.findings().len());
+    let mut output = summary(&report, &status, (payment_findings, !sales.is_empty()), limit);
     if let Some(fields) = saved.message_fields {
         output = messages::describe(output, &fields);
     }
-    output = last_instant::describe(output, &report.sales, payments, limit);
-    Ok(match listed {
-        Some(listed) => listed.describe(output),
-        None => output,
-    })
+    if let Some(plan) = plan {
+        output = plan.describe(output, limit).note(PLAN_NOTE);
+    }
+    Ok(last_instant::describe(output, sales, limit))
 }
 
 fn progress() -> impl FnMut(usize, usize) {
@@ -132,11 +110,11 @@ pub(super) fn failure(error: CatchUpError) -> Result<CommandOutput, CommandError
     }
 }
 
-/// `different` has the sold orders about which a list says something else.
+/// It says "no findings" only if the payments have none either, and no sale must be checked.
 fn summary(
     report: &CatchUpReport,
     status: &RestoreStatus,
-    different: &[String],
+    (payment_findings, has_sales): (usize, bool),
     limit: usize,
 ) -> CommandOutput {
     let CatchUpReport { taken_over, known, split, refused, left_out, added, .. } = report;
@@ -156,19 +134,23 @@ fn summary(
     rows.extend(left_out.iter().map(|it| failed("left_out", it)));
     rows.extend(split.iter().map(|id| row("split", id, "incomplete")));
     rows.extend(added.iter().map(|(key, units)| row("stock_raised", key, &format!("+{units}"))));
-    rows.extend(different.iter().map(|id| row("different", id, "stays sold")));
     rows.extend(lost_catalogue::findings(report));
-    let output = if is_done {
-        CommandOutput::success("caught_up", fields)
-    } else {
-        CommandOutput::refusal("not_caught_up", fields)
+    let all_findings = rows.len() + payment_findings;
+    let output = match (is_done, all_findings) {
+        (true, 0) => CommandOutput::success("caught_up", fields),
+        (true, _) => CommandOutput::refusal("caught_up", fields),
+        (false, _) => CommandOutput::refusal("not_caught_up", fields),
     };
     let output = output
-        .fields(json!({ "taken_over": taken_over, "known": known, "all_findings": rows.len() }));
+        .fields(json!({ "taken_over": taken_over, "known": known, "all_findings": all_findings }));
     let output = output.field("refunds", report.refunds);
     let output = if report.refunds == 0 { output.hide(&["refunds"]) } else { output };
-    lost_catalogue::describe(output, report, status)
-        .table("findings", rows.into_iter().take(limit))
+    let output = lost_catalogue::describe(output, report, status);
+    let output = match rows.is_empty() && (payment_findings > 0 || has_sales) {
+        true => output.json_only(json!({ "findings": [] })),
+        false => output.table("findings", rows.into_iter().take(limit)),
+    };
+    output
         .note_if(!refused.is_empty(), "refused: correct the row, and run the command again.")
         .note_if(
             !left_out.is_empty(),
@@ -179,7 +161,10 @@ fn summary(
             "split: the record has only a part of this order. Sold items stay sold, and held ones \
              are cancelled.",
         )
-        .note_if(!added.is_empty(), "stock_raised: the record lacks a restock of this product.")
+        .note_if(
+            !added.is_empty(),
+            "stock_raised: the record lacks a restock of this product. Count it.",
+        )
         .note_if(is_done && status.has_log(), AFTER_LOG_NOTE)
         .note_if(
             is_done && !status.has_log(),

@@ -1,7 +1,7 @@
 //! The commands that make Sluice and an order system agree again, also after a restore.
 //!
 //! - `reconcile`: `sluice reconcile`
-//! - `reconcile_output`: what `sluice reconcile` prints
+//! - `reconcile_output`: what `sluice reconcile` prints; `statement_source`: what it compares with
 //! - `reconcile_repair`, `table_owner`: its flags `--repair`, `--take-back` and `--new-table`
 //! - `printed_commands`: completes the commands in its messages, and in those of the sinks
 //! - `catch_up`: `sluice reconcile --catch-up`; `last_instant`: its payments and its sales
@@ -28,5 +28,6 @@ pub(super) mod record_files;
 mod records;
 mod restore_output;
 pub(super) mod resume;
+mod statement_source;
 mod table_owner;
 mod uncounted;

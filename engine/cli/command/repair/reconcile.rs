@@ -3,39 +3,33 @@
 //! It only reports differences, unless a flag such as `--repair` or `--catch-up` is given.
 //! Deliberately not here: the comparison ([`sluice_sink::reconcile`]).
 
-use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
-use indicatif::ProgressBar;
 use serde_json::json;
-use sluice_client::statement::StatementIntegrityError;
 use sluice_client::{Client, Texts};
 use sluice_postgres::reconcile::DATABASE_TIMEOUT_DEFAULT;
 use sluice_server::metrics::report_types::{ReportedReconciliation, ReportedResult, cut_detail};
 use sluice_sink::Shard;
-use sluice_sink::reconcile::reconciliation::{ComparisonReports, compare, wait_for};
+use sluice_sink::reconcile::reconciliation::{ComparisonReports, compare};
 use sluice_sink::reconcile::repair::RepairPlan;
 use sluice_sink::reconcile::session::OrderDatabase;
-use sluice_sink::reconcile::{
-    ComparisonError, DetailedStatement, Finding, ReconcileReport, StatementTexts,
-};
+use sluice_sink::reconcile::{DetailedStatement, Finding, ReconcileReport, StatementTexts};
 
 use super::catch_up;
 use super::printed_commands::PrintedCommands;
-use super::reconcile_databases::{DatabaseArgs, OrderTargets, in_shard};
+use super::reconcile_databases::{DatabaseArgs, OrderTargets};
 use super::reconcile_output::{
     ReconcileSummary, ReportNames, finding_line, refund_line, return_line,
 };
 use super::reconcile_repair::RepairRun;
 use super::record_files::RecordFiles;
+use super::statement_source::StatementSource;
 use super::table_owner::{TableOwnerArgs, rewind_groups};
-use crate::command::input::arguments::{
-    OpsAddress, parse_count, parse_ops_address, parse_sequence,
-};
+use crate::command::input::arguments::{parse_count, parse_sequence};
 use crate::command::input::file::usage_error;
 use crate::command::input::time::parse_duration;
-use crate::command::ops_client::OpsClient;
+use crate::command::ops_client::{OpsArgs, OpsClient};
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
 
@@ -51,17 +45,8 @@ use crate::command::server_client::ServerArgs;
 pub struct ReconcileArgs {
     #[command(flatten)]
     database: DatabaseArgs,
-    /// Ops ports of one or more nodes, separated by commas. The first that serves is read
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "SLUICE_OPS",
-        hide_env_values = true,
-        default_value = "127.0.0.1:7480",
-        value_delimiter = ',',
-        value_parser = parse_ops_address
-    )]
-    ops: Vec<OpsAddress>,
+    #[command(flatten)]
+    ops: OpsArgs,
     /// Last event to include [default: the last event]
     #[arg(long, value_name = "SEQUENCE", value_parser = parse_sequence)]
     at: Option<u64>,
@@ -95,7 +80,7 @@ pub struct ReconcileArgs {
 const EXIT_CODES: &str = "\
 Exit codes:
    0  all orders and returns since the start of the sink are equal
-   1  there are differences, or the comparison is impossible
+   1  there are differences, a catch-up has findings, or the comparison is impossible
    2  the command line is wrong, the TLS connection to the database failed, or
       the addresses belong to different clusters or are not those of the sink
    3  the sink or a standby lags, or a server or the database did not answer";
@@ -108,7 +93,7 @@ impl ReconcileArgs {
             });
         }
         if self.files.is_given() {
-            let error = usage_error("--messages, --nats, --orders and --payments need --catch-up");
+            let error = usage_error("--messages, --nats and --payments need --catch-up");
             return printer::print_result(Err(error), self.remote.is_json());
         }
         match self.database.targets() {
@@ -146,9 +131,7 @@ impl ReconcileArgs {
             if self.database.has_flag() {
                 error
             } else {
-                error.with_advice(
-                    "Without an order table, use --payments, --messages, --nats or --orders",
-                )
+                error.with_advice("Without an order table, use --payments, --messages or --nats")
             }
         })
     }
@@ -160,12 +143,13 @@ impl ReconcileArgs {
     ) -> Result<CommandOutput, CommandError> {
         let saved = self.files.read(client).await?;
         let limit = self.limit as usize;
+        let cluster = (client, &self.ops.choose(&self.remote)?);
         let Some(targets) = tables else {
-            return catch_up::run_without_tables(client, saved, limit).await;
+            return catch_up::run(cluster, None, saved, limit).await;
         };
         let timeout = self.database_timeout();
         let mut databases = self.owner.open_for_catch_up(client, &targets, timeout).await?;
-        let output = catch_up::run(client, &mut databases, saved, limit).await?;
+        let output = catch_up::run(cluster, Some(&mut databases), saved, limit).await?;
         rewind_groups(client, &mut databases).await.map(|()| output)
     }
 
@@ -179,16 +163,11 @@ impl ReconcileArgs {
                            --catch-up to take over the orders that it lacks";
             return Err(CommandError::new(Exit::Refused, "not_caught_up", message));
         }
-        let (statement, texts) = self.fetch_statement(self.texts_needed_through(client).await?)?;
+        let source = StatementSource { ops: &self.ops, remote: &self.remote, wait: self.wait };
+        let texts_through = self.texts_needed_through(client).await?;
+        let (statement, texts) = source.fetch(self.at, texts_through)?;
         let sequence = statement.stock.header.sequence;
-        for (shard, group) in &targets.groups {
-            let bar = self.progress_bar();
-            let progress =
-                |at: u64| bar.set_message(format!("{group} is at event {at} of {sequence}"));
-            let waited = wait_for(client, group, sequence, self.wait, progress).await;
-            bar.finish_and_clear();
-            waited.map_err(|error| in_shard(*shard, error))?;
-        }
+        source.await_sinks(client, targets, sequence).await?;
 
         let mut databases = targets.connect(self.repair, self.database_timeout()).await?;
         let (reports, plan) = self.compare(client, &mut databases, statement, &texts).await?;
@@ -311,21 +290,17 @@ impl ReconcileArgs {
             },
         };
         let mut errors = Vec::new();
-        for ops in &self.ops {
+        for ops in &self.ops.ops {
             let node = OpsClient::new(ops, self.remote.credentials(), self.remote.deadline())?;
             errors.extend(node.post("/reports/reconciliation", &json!(report)).err());
         }
-        if errors.len() == self.ops.len() {
+        if errors.len() == self.ops.ops.len() {
             return Err(errors.remove(0));
         }
         for error in errors {
             printer::report(&format!("a node has not got the report: {}", error.line()));
         }
         Ok(())
-    }
-
-    fn ops_client(&self) -> Result<OpsClient<'_>, CommandError> {
-        OpsClient::choose(&self.ops, self.remote.credentials(), self.remote.deadline())
     }
 
     /// Texts take memory, and a finding needs them only if its event is gone.
@@ -335,31 +310,6 @@ impl ReconcileArgs {
         }
         let lost = client.restore_status().await?.map_or(0, |status| status.gap_end());
         Ok(lost.max(client.stream_bounds().await?.first.saturating_sub(1)))
-    }
-
-    /// Reads the whole stock statement into memory, with the texts up to a sequence.
-    fn fetch_statement(
-        &self,
-        texts_through: u64,
-    ) -> Result<(DetailedStatement, StatementTexts), CommandError> {
-        let at = self.at.map_or(String::new(), |at| format!("&at={at}"));
-        let path = format!("/statement?version=4&wait_ms={}{at}", self.wait.as_millis());
-        let ops = self.ops_client()?;
-        let body = ops.get_as_of(&path, self.wait)?;
-        match DetailedStatement::read_with_texts(body, texts_through) {
-            Ok(statement) => Ok(statement),
-            Err(error @ (StatementIntegrityError::Io(_) | StatementIntegrityError::Damaged(_))) => {
-                Err(ops.unavailable(error))
-            }
-            Err(error) => Err(ComparisonError::from(error).into()),
-        }
-    }
-
-    fn progress_bar(&self) -> ProgressBar {
-        if self.remote.is_json() || !std::io::stderr().is_terminal() {
-            return ProgressBar::hidden();
-        }
-        ProgressBar::new_spinner()
     }
 
     /// Prints findings with the texts of their orders, until the reader closes standard output.

@@ -111,6 +111,11 @@ impl DatabaseArgs {
     }
 }
 
+/// For a command that must not take the variable of a database, which is meant for the sink.
+pub(super) fn only_flags(flag: clap::Arg) -> clap::Arg {
+    if flag.get_id() == "postgres" || flag.get_id() == "mysql" { flag.env(None) } else { flag }
+}
+
 /// `Some(true)` if this flag has given the addresses, and `Some(false)` if its variable has. The
 /// values cannot tell, because both can have the same.
 fn rank(urls: &[String], flag: &str) -> Option<bool> {

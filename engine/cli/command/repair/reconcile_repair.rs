@@ -8,12 +8,13 @@ use serde_json::{Value as Json, json};
 use sluice_client::statement::StatementPurchase;
 use sluice_client::{Client, ProductId, ProductKey};
 use sluice_sink::reconcile::forgotten::{ForgottenRows, LostOrders};
-use sluice_sink::reconcile::reconciliation::ComparisonReports;
+use sluice_sink::reconcile::reconciliation::{ComparisonReports, compare};
 use sluice_sink::reconcile::repair::RepairPlan;
 use sluice_sink::reconcile::session::OrderDatabase;
 use sluice_sink::reconcile::{RepairCounts, StatementTexts};
 
-use super::reconcile_databases::in_shard;
+use super::reconcile_databases::{OrderTargets, in_shard};
+use super::statement_source::StatementSource;
 use crate::command::output::layout::wrap;
 use crate::command::output::{CommandError, count_of, grouped, printable, printer, product_json};
 
@@ -39,17 +40,25 @@ impl RepairRun<'_> {
         databases: &mut [OrderDatabase<'_>],
         as_json: bool,
     ) -> Result<(), CommandError> {
-        let Self { client, reports, sequence, .. } = self;
-        let rows =
-            ForgottenRows::find(client, databases, reports, sequence, self.purchases).await?;
-        let lost = with_names(client, &rows.lost).await;
-        self.plan.add_forgotten(rows, &reports.orders);
-        let counts = self.write(databases).await?;
+        let (counts, lost) = self.repair(databases).await?;
         printer::try_print(&if as_json { json_text(counts, &lost) } else { text(counts, &lost) })?;
         if self.accepts_lost {
             self.accept_lost(&mut databases[0], counts, as_json).await?;
         }
         Ok(())
+    }
+
+    /// Also returns the orders that nothing can rebuild.
+    async fn repair(
+        &mut self,
+        databases: &mut [OrderDatabase<'_>],
+    ) -> Result<(RepairCounts, Vec<(ProductKey, LostOrders)>), CommandError> {
+        let Self { client, reports, sequence, .. } = *self;
+        let rows =
+            ForgottenRows::find(client, databases, reports, sequence, self.purchases).await?;
+        let lost = with_names(client, &rows.lost).await;
+        self.plan.add_forgotten(rows, &reports.orders);
+        Ok((self.write(databases).await?, lost))
     }
 
     /// A written or deleted row changes the sums, so the comparison must have found no single row.
@@ -101,6 +110,36 @@ impl RepairRun<'_> {
         }
         Ok(total)
     }
+}
+
+/// Compares and repairs without a line for each difference. Returns the written rows, and the
+/// differences that are left.
+pub(super) async fn repair_quietly(
+    client: &Client,
+    source: &StatementSource<'_>,
+    targets: &OrderTargets,
+    databases: &mut [OrderDatabase<'_>],
+) -> Result<(u64, u64), CommandError> {
+    let (statement, texts) = source.fetch(None, u64::MAX)?;
+    let sequence = statement.stock.header.sequence;
+    source.await_sinks(client, targets, sequence).await?;
+    let mut plan = RepairPlan::default();
+    let reports = &compare(client, databases, statement, source.wait, |_, it| plan.add(it)).await?;
+    plan.add_returns(&reports.returns);
+    plan.add_refunds(&reports.refunds);
+    let purchases = texts.purchases();
+    let mut run = RepairRun {
+        client,
+        reports,
+        plan,
+        sequence,
+        texts: &texts,
+        purchases,
+        accepts_lost: false,
+    };
+    let (counts, lost) = run.repair(databases).await?;
+    let lost: u64 = lost.iter().map(|(_, lost)| lost.orders).sum();
+    Ok((counts.written, counts.unavailable + reports.orders.extra + lost))
 }
 
 /// A product keeps its number if its name cannot be read.

@@ -5,7 +5,8 @@
 //! - `count`: `sluice product count`
 //! - `returns`: `sluice return`; `items`: reads and prints lists of items
 //! - `cart`: `sluice cart`; `payment`: `sluice payment`
-//! - `unknown_payments`: `sluice payment unknown` and `decide`; `payment_list`: a provider's list
+//! - `unknown_payments`: `sluice payment unknown` and `decide`
+//! - `payment_list`: a provider's list; `payment_plan`: what it would do
 //! - `replacement`: `sluice exchange`, `transfer` and `staff-order`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
@@ -30,6 +31,7 @@ pub(super) mod order;
 mod parts;
 pub(super) mod payment;
 pub(super) mod payment_list;
+pub(super) mod payment_plan;
 pub(super) mod product;
 mod product_output;
 pub(super) mod replacement;

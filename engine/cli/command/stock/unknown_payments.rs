@@ -5,26 +5,28 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use serde_json::json;
-use sluice_client::{Error, Reference, Status};
-use sluice_protocol::UserId;
+use sluice_client::{Client, Error, Reference, Status};
 use sluice_protocol::payment::PaymentText;
 use sluice_protocol::restore::ResumeItem;
-use sluice_protocol::restore::payments::{PaymentHead, PaymentState};
-use sluice_protocol::restore::rows::TakeOverRun;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::restore::payments::PaymentState;
 use sluice_server::ops::payments::UndecidedPayments;
 
-use super::payment_list::PaymentList;
-use crate::command::input::arguments::{OpsAddress, parse_ops_address};
-use crate::command::ops_client::OpsClient;
+use super::payment_list::{PaymentList, fetch_ledger};
+use super::payment_plan::{PaymentPlan, await_decisions, decision, send};
+use crate::command::ops_client::{OpsArgs, OpsClient};
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
 
 const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 
-const DECIDE_NOTE: &str = "After a restore, `sluice payment decide` takes your provider's list, and \
-    decides all with the cause `lost`. For a single one, use `sluice payment settle --anew`. If \
-    you have shipped or refunded one yourself, use `sluice payment dismiss`.";
+const DECIDE_NOTE: &str = "After a restore, give your provider's list to `sluice payment decide`, \
+    which says what each with the cause `lost` needs. For a single one, use `sluice payment settle \
+    --anew`. If you have refunded one yourself, use `sluice payment dismiss`.";
+
+const NOT_DECIDED_NOTE: &str = "This is only the plan, and nothing was changed. To carry it out, \
+    add --yes, or --accept-refunds with the number above.";
+
+const PAUSED_NOTE: &str = "The sales of this plan are made at `sluice resume`.";
 
 const TWICE_NOTE: &str = "The lost cluster may have announced these sales too. See that each \
     payment has one parcel.";
@@ -32,17 +34,8 @@ const TWICE_NOTE: &str = "The lost cluster may have announced these sales too. S
 /// Arguments of `sluice payment unknown`.
 #[derive(Debug, Args)]
 pub struct PaymentUnknownArgs {
-    /// Ops ports of one or more nodes, separated by commas. The first that serves is read
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "SLUICE_OPS",
-        hide_env_values = true,
-        default_value = "127.0.0.1:7480",
-        value_delimiter = ',',
-        value_parser = parse_ops_address
-    )]
-    ops: Vec<OpsAddress>,
+    #[command(flatten)]
+    ops: OpsArgs,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -53,6 +46,14 @@ pub struct PaymentDecideArgs {
     /// A new export of all payments from your provider
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     payments: PathBuf,
+    /// Carry out a plan that leaves findings
+    #[arg(long)]
+    yes: bool,
+    /// Carry out the plan, and refund the payments that it lists for this, if there are so many
+    #[arg(long, value_name = "N")]
+    accept_refunds: Option<usize>,
+    #[command(flatten)]
+    ops: OpsArgs,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -71,16 +72,8 @@ pub struct PaymentDismissArgs {
 impl PaymentDismissArgs {
     pub(super) fn run(&self) -> Exit {
         let Self { reference, payment, remote } = self;
-        let head = PaymentHead {
-            cart: reference.cart(),
-            user: UserId(0),
-            state: PaymentState::Dismissed,
-            time_ms: 0,
-            needs_own_units: false,
-        };
-        let text = PaymentText { reference: *reference, id: payment.as_bytes() }.to_text();
-        let texts = TextFields { payment: &text, ..TextFields::NONE };
-        let run = [TakeOverRun::new(head.items(&[]), texts.into())];
+        let text = PaymentText { reference: *reference, id: payment.as_bytes() };
+        let run = [decision(text, PaymentState::Dismissed)];
         remote.run(async |client| {
             let answer = client.take_over(&run).await?.pop();
             let answer = answer.filter(|it| it.status() == Some(Status::Done));
@@ -99,7 +92,7 @@ impl PaymentUnknownArgs {
     }
 
     fn list(&self) -> Result<CommandOutput, CommandError> {
-        let node = OpsClient::of_cluster(&self.ops, &self.remote)?;
+        let node = OpsClient::of_cluster(&self.ops.ops, &self.remote)?;
         let body = node.get("/payments/unknown")?.take(RESPONSE_BYTES_MAX);
         let list: UndecidedPayments = serde_json::from_reader(std::io::BufReader::new(body))
             .map_err(|it| node.unavailable(it))?;
@@ -113,38 +106,46 @@ impl PaymentUnknownArgs {
 impl PaymentDecideArgs {
     pub(super) fn run(&self) -> Exit {
         self.remote.run_with(PaymentList::read(&self.payments), async |client, list| {
-            let status = match client.restore_status().await? {
-                Some(status) if status.is_selling() => status,
-                Some(_) => {
-                    let why = "the cluster is paused: give this list to `sluice reconcile --catch-up \
-                               --payments`, after the table of orders";
-                    return Err(CommandError::new(Exit::Usage, "paused", why));
-                }
-                None => {
-                    let why = "this cluster was not restored, so no answer is lost. Decide each \
-                               payment with `sluice payment settle --anew` or `dismiss`";
-                    return Err(CommandError::new(Exit::Usage, "not_restored", why));
-                }
-            };
-            list.check_ids(&client, &status).await?;
-            let unlisted = list.find_unlisted(&client, &status, std::iter::empty()).await?;
-            let mut report = list.decide(&client, &status).await?;
-            if unlisted.is_none() {
-                let noted = client.resume_sales(ResumeItem::caught_up(0).with_payments()).await?;
-                if noted.status() != Some(Status::Done) {
-                    return Err(Error::Unanswered.into());
-                }
+            if client.restore_status().await?.is_none() {
+                let why = "this cluster was not restored, so no answer is lost. Decide each \
+                           payment with `sluice payment settle --anew` or `dismiss`";
+                return Err(CommandError::new(Exit::Usage, "not_restored", why));
             }
-            report.unlisted = unlisted;
-            let output = match report.has_undecided() {
-                true => CommandOutput::refusal("not_decided", json!({})),
-                false => CommandOutput::success("decided", json!({})),
+            let ledger = fetch_ledger(&self.ops.choose(&self.remote)?, &client)?;
+            let is_paused = ledger.is_paused();
+            let mut plan = PaymentPlan::new(&list, ledger, &client).await?;
+            let is_accepted = match self.accept_refunds {
+                Some(refunds) => refunds == plan.refundable().count(),
+                None => self.yes || plan.findings().is_empty(),
             };
-            let output = report.describe(output, usize::MAX);
-            Ok(match report.sales.is_empty() {
-                true => output,
-                false => output.table("sales_to_check", report.sales).note(TWICE_NOTE),
-            })
+            if !is_accepted {
+                let output = CommandOutput::refusal("not_decided", json!({}));
+                return Ok(describe(output, &plan).note(NOT_DECIDED_NOTE));
+            }
+            let refunds = self.accept_refunds.map(|_| plan.accept_refunds()).unwrap_or_default();
+            plan.send(&client).await?;
+            send(&client, &refunds).await?;
+            decide(&client, plan.is_complete()).await?;
+            let output = CommandOutput::success("decided", json!({ "refunded": refunds.len() }));
+            Ok(describe(output, &plan).note_if(is_paused, PAUSED_NOTE))
         })
+    }
+}
+
+/// A paused cluster only notes that it has had a list.
+async fn decide(client: &Client, is_complete: bool) -> Result<(), Error> {
+    let item = ResumeItem::caught_up(0);
+    let noted = client.resume_sales(if is_complete { item.with_payments() } else { item }).await?;
+    if noted.status() != Some(Status::Done) {
+        return Err(Error::Unanswered);
+    }
+    await_decisions(client).await.map(drop)
+}
+
+fn describe(output: CommandOutput, plan: &PaymentPlan<'_>) -> CommandOutput {
+    let output = plan.describe(output, usize::MAX);
+    match plan.sales() {
+        sales if sales.is_empty() => output,
+        sales => output.table("sales_to_check", sales).note(TWICE_NOTE),
     }
 }

@@ -3,9 +3,8 @@
 {{- $pod := dict "root" . "component" "backup" "values" .Values.backup "account" "backup"
   "volumes" (list (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" .Values.backup.claim)))
   "mounts" (list (dict "name" "backups" "mountPath" "/backups")) }}
-{{- $args := list "backup" "/backups" (print "--keep=" (int .Values.backup.keep))
-  (print "--ops=" (include "sluice.addresses" (list . 7480))) }}
-{{- if .Values.backup.log }}{{ $args = append $args "--log" }}{{ end }}
+{{- $ops := include "sluice.addresses" (list . 7480) }}
+{{- $args := list "backup" "/backups" (print "--keep=" (int .Values.backup.keep)) (print "--ops=" $ops) }}
 {{- if or .Values.backup.log .Values.backup.follow }}
 apiVersion: apps/v1
 kind: Deployment
@@ -20,6 +19,7 @@ spec:
     matchLabels: {{- $labels | nindent 6 }}
   template:
     {{- include "sluice.pod" $pod | nindent 4 }}
+            - {name: SLUICE_OPS, value: {{ quote $ops }}}
           args: {{ concat $args (list "--follow" (print "--every=" (.Values.backup.every | default "15m"))) | toJson }}
 {{- else }}
 apiVersion: batch/v1

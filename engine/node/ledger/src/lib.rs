@@ -36,11 +36,14 @@ pub use borders::reads::{
     BusiestProducts, CartCheck, HOLD_AGE_BOUNDS_MS, HoldAges, LedgerMemory, LedgerTotals,
     key_reader,
 };
+pub use borders::restore::{PaymentAnswer, SoldPayment};
 pub use containers::{bulk_load, hash_key, join, prefetch_batch};
 pub use rules::holds::FOLDED_PORTION_BYTES;
 pub use rules::rooms::{HolderNews, HolderStanding, JoinRules, PlaceGivers, RoomSummary};
 pub use rules::{admission, groups};
-pub use state::applied_log::{OldNode, UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
+pub use state::applied_log::{
+    ClaimStanding, OldNode, PaymentClaim, UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments,
+};
 pub use state::catalogue::{DealMarks, DropMarks, LedgerSale, ProductState, ProductTiers};
 pub use state::limits::PaddedUsers;
 pub use state::lists::{NotedForgetting, owner_of_version};

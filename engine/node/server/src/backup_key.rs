@@ -4,11 +4,10 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use bytes::Bytes;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
 use ring::hmac;
-use sluice_core::replica::disk::{EntryKind, LogEntry};
+use sluice_storage::rescue::log_file::NO_KEY;
 
 /// There is no slow hash, so the key must be random. This many hexadecimal digits have 128 bits.
 const KEY_LEN_MIN: usize = 32;
@@ -55,26 +54,10 @@ impl BackupKey {
         Some(bytes)
     }
 
-    /// Seals an entry of the log for its position.
-    pub(crate) fn seal_entry(&self, entry: &LogEntry, context: &[u8]) -> Vec<u8> {
-        self.seal(
-            [&entry.term.to_le_bytes()[..], &[entry.kind as u8], &entry.data].concat(),
-            context,
-        )
-    }
-
-    /// `None` if another key has sealed the entry, or for another position.
-    pub(crate) fn open_entry(&self, index: u64, sealed: &[u8], context: &[u8]) -> Option<LogEntry> {
-        let bytes = Bytes::from(self.open(sealed, context)?);
-        let (term, [kind, data @ ..]) = bytes.split_first_chunk()? else { return None };
-        let kind =
-            [EntryKind::Normal, EntryKind::Membership].into_iter().find(|it| *it as u8 == *kind)?;
-        Some(LogEntry { index, term: u64::from_le_bytes(*term), kind, data: bytes.slice_ref(data) })
-    }
-
     /// Tells keys apart, and reveals nothing of them.
-    pub(crate) fn id(&self) -> [u8; 8] {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, self.0.as_bytes());
+    pub(crate) fn id_of(key: Option<&Self>) -> [u8; 8] {
+        let Some(key) = key else { return NO_KEY };
+        let key = hmac::Key::new(hmac::HMAC_SHA256, key.0.as_bytes());
         *hmac::sign(&key, b"sluice backup id").as_ref().first_chunk().expect("SHA-256 has 32 bytes")
     }
 

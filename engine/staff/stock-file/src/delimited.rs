@@ -94,7 +94,8 @@ impl DelimitedText {
     pub(crate) fn tables(&self) -> impl Iterator<Item = DelimitedRows<'_>> {
         let rest = &self.bytes[..];
         let is_western = self.is_western;
-        let with = move |separator| DelimitedRows { rest, separator, is_western, rows: 0 };
+        let with =
+            move |separator| DelimitedRows { rest, separator, is_western, rows: 0, trims: true };
         SEPARATORS.into_iter().map(with)
     }
 }
@@ -141,6 +142,7 @@ pub(crate) struct DelimitedRows<'a> {
     /// Whether a cell that is not UTF-8 may be Windows-1252.
     is_western: bool,
     rows: u32,
+    trims: bool,
 }
 
 impl<'a> TableRows<'a> for DelimitedRows<'a> {
@@ -176,6 +178,15 @@ impl<'a> TableRows<'a> for DelimitedRows<'a> {
 }
 
 impl<'a> DelimitedRows<'a> {
+    /// Leaves the blanks around the cells of the later rows.
+    pub(crate) fn keep_blanks(&mut self) {
+        self.trims = false;
+    }
+
+    fn trimmed<'t>(&self, text: &'t str) -> &'t str {
+        if self.trims { trim(text) } else { text }
+    }
+
     /// Reads up to the separator or the end of the row.
     fn next_cell(&mut self) -> Result<Cow<'a, [u8]>, String> {
         let separator = self.separator;
@@ -202,7 +213,7 @@ impl<'a> DelimitedRows<'a> {
         if let Cow::Borrowed(bytes) = *bytes
             && let Ok(text) = str::from_utf8(bytes)
         {
-            return TableCell { text: trim(text).into(), fault: None, format: None };
+            return TableCell { text: self.trimmed(text).into(), fault: None, format: None };
         }
         let is_western = self.is_western && !bytes.iter().any(|it| UNLIKELY_BYTES.contains(it));
         let text = match str::from_utf8(bytes) {
@@ -212,7 +223,7 @@ impl<'a> DelimitedRows<'a> {
         };
         match text {
             Some(text) => {
-                TableCell { text: trim(&text).to_owned().into(), fault: None, format: None }
+                TableCell { text: self.trimmed(&text).to_owned().into(), fault: None, format: None }
             }
             None => TableCell {
                 text: String::from_utf8_lossy(bytes).into_owned().into(),

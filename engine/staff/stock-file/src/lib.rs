@@ -20,7 +20,7 @@
 //! - `sums`: finds sums by their numbers; `rivals`: columns that may be the ones to read
 //! - `verdict`: accepts or refuses the file
 //! - `moment`: when the counts were taken, and whether a file has the same ones
-//! - [`orders`]: reads a shop's export of its orders from such a text
+//! - [`payments`]: reads a provider's export of its payments from such a text
 //!
 //! Deliberately not here: the ledger, which `sluice product import` compares with the file. This is
 //! a package of its own, so that the ports and the connectors are built without xlsx.
@@ -38,7 +38,7 @@ mod meaning;
 mod moment;
 mod number_format;
 mod older;
-pub mod orders;
+pub mod payments;
 mod reader;
 mod records;
 mod rivals;

@@ -63,6 +63,12 @@ pub(crate) fn read_key(cell: &str) -> Result<(Cow<'_, str>, bool), String> {
     Err(format!("{} {cause}. If it is a name, write ' before it", quote(cell)))
 }
 
+/// Whether a cell may be a number that a program has rounded, or to which it has added `.0`.
+pub(crate) fn is_changed_number(cell: &str) -> bool {
+    cell.starts_with(|first: char| first.is_ascii_digit())
+        && (is_rounded_number(cell) || !cell_text(cell).is_ok_and(|text| text == cell))
+}
+
 /// Without a sign or decimals, a text such as `12E4` is a usual name.
 fn is_rounded_number(cell: &str) -> bool {
     let Some((number, exponent)) = cell.split_once(['e', 'E']) else { return false };

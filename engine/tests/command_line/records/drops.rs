@@ -90,7 +90,7 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
     start_and_sell_two(&shop);
     shop.write("events.jsonl", shop.tail().replace(&last_piece, ""));
     shop.lose_and_restore("shop.backup", &[]);
-    let report = shop.ok("reconcile --catch-up --messages events.jsonl");
+    let report = shop.findings("--messages events.jsonl");
     assert_eq!(findings(&report), json!([["drop_outdated", "friday"]]));
     assert_eq!(report["catalogue"], "unknown");
     shop.ok("apply friday.toml --yes --change-stock; drop start friday --yes");
@@ -99,7 +99,7 @@ fn a_drop_of_which_a_piece_is_lost_is_named_and_its_file_finds_its_orders() {
 }
 
 #[test]
-fn a_list_of_orders_counts_in_the_round_and_a_backup_has_rounds_and_references() {
+fn a_listed_sale_counts_in_the_round_and_a_backup_has_rounds_and_references() {
     let mut shop = new_shop();
     shop.ok("apply friday.toml --yes; drop start friday --yes");
     shop.older(|log| log.buy("B", "bob", "SHOE"));
@@ -108,14 +108,15 @@ fn a_list_of_orders_counts_in_the_round_and_a_backup_has_rounds_and_references()
     let (status, refusal) = http_client::get(address, "/backup?format=4", TIMEOUT).unwrap();
     assert!(status == 400 && refusal.contains("upgrade"), "{status}: {refusal}");
     shop.ok("backup shop.backup --all-events");
+    let ann = shop.hold("A SHOE --user ann").reference;
     shop.lose_and_restore("shop.backup", &[]);
     let (_, events) = shop.shell("sluice tail --from beginning --no-follow --json");
     for text in ["bob", r#""drop":"friday""#, r#""reference":"r"#] {
         assert!(events.contains(text), "{events}");
     }
     assert_eq!(shop.resume("--accept-risk")["drops_at_risk"], json!(["friday"]));
-    shop.write("orders.csv", "order,user,product,quantity\nA,ann,SHOE,1\n");
-    assert_eq!(shop.ok("reconcile --catch-up --orders orders.csv")["guessed_rounds"], 1);
+    shop.write_paid("payments.csv", &ann, "A", "ann", "SHOE");
+    assert_eq!(shop.ok("reconcile --catch-up --payments payments.csv")["payments_sold"], 1);
     shop.sell_again("--accept-catalogue");
     assert_one_is_left(&shop);
 }

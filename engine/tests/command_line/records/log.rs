@@ -1,4 +1,4 @@
-//! `sluice backup --follow --log`, and the restore that repeats this log.
+//! The log of `sluice backup --follow`, and the restore that repeats this log.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -50,7 +50,8 @@ pub(super) fn restore(shop: &mut LostShop) -> Value {
 }
 
 fn verify(shop: &LostShop, words: &str) -> (i32, Value) {
-    shop.run(&format!("restore {words} --verify --backup-key-file key"))
+    let key = if shop.0.path("key").exists() { "--backup-key-file key" } else { "" };
+    shop.run(&format!("restore {words} --verify {key}"))
 }
 
 fn sell(shop: &LostShop, user: &str) -> u64 {
@@ -92,7 +93,7 @@ fn each_backup_and_the_later_files_have_each_sale_despite_a_kill() {
     sell(&shop, "cleo");
     follower.stop();
 
-    assert_eq!((files(&shop, "jsonl").len(), files(&shop, "log").len()), (0, 2));
+    assert_eq!(files(&shop, "log").len(), 2);
     for backup in files(&shop, "backup") {
         assert_eq!(verify(&shop, backup.to_str().unwrap()).1["sold"], 3);
     }
@@ -109,7 +110,7 @@ fn each_backup_and_the_later_files_have_each_sale_despite_a_kill() {
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn damage_and_a_hole_are_named_and_the_operator_can_stop_before_them() {
     let shop = start_shop(&[]);
-    let mut follower = follow(&shop, "--log");
+    let mut follower = follow(&shop, "");
     let of_ada = sell(&shop, "ada");
     let first = files(&shop, "log").remove(0);
     let len_with_ada = first.metadata().unwrap().len() as usize;
@@ -138,7 +139,7 @@ fn damage_and_a_hole_are_named_and_the_operator_can_stop_before_them() {
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn only_the_key_opens_the_log() {
     let mut shop = start_shop(&[]);
-    let mut follower = follow(&shop, "--log");
+    let mut follower = follow(&shop, "");
     let secret = "41".repeat(32);
     shop.write("gateway.key", secret);
     shop.apply("drop = 'caps'\nproducts.CAP.stock = 1");
@@ -167,7 +168,7 @@ fn only_the_key_opens_the_log() {
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn a_forgotten_customer_leaves_the_log_with_her_last_backup() {
     let shop = start_shop(&[]);
-    let mut follower = follow(&shop, "--log --keep 1");
+    let mut follower = follow(&shop, "--keep 1");
     sell(&shop, "ada@example.com");
     shop.ok("forget ada@example.com");
     let forgotten = await_log(&shop)["last_entry"].as_u64().unwrap();
@@ -183,7 +184,7 @@ fn a_forgotten_customer_leaves_the_log_with_her_last_backup() {
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn a_new_backup_follows_if_the_entries_or_their_file_are_gone() {
     let mut shop = start_shop(&["--snapshot-every-bytes", "1MiB"]);
-    let mut follower = follow(&shop, "--log");
+    let mut follower = follow(&shop, "");
     fs::remove_file(files(&shop, "log").remove(0)).unwrap();
     wait_for(|| backups_taken(&follower) == 2);
     sell(&shop, "ada");
@@ -214,12 +215,59 @@ fn a_new_backup_follows_if_the_entries_or_their_file_are_gone() {
 
 #[test]
 #[ignore = "needs setpriv: apt-get install util-linux"]
-fn events_are_stored_while_no_node_can_seal_its_log() {
-    let shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9");
-    let _follower = follow(&shop, "--log");
-    super::follow::sell(&shop, "ada");
-    wait_for(|| shop.shell("sluice status --json").1.contains("no_log"));
+fn without_a_key_entries_and_draws_come_back_and_no_secret_is_stored() {
+    let mut shop = LostShop::start();
+    shop.write("raffle.toml", RAFFLE);
+    shop.ok("apply raffle.toml --accept offers; drop postpone sneakers --until +24h --yes");
+    let mut follower = follow(&shop, "");
+    shop.write("later.toml", RAFFLE.replace("sneakers", "boots").replace("AIR", "BOOT"));
+    shop.ok("apply later.toml --accept offers; drop postpone boots --until +24h --yes");
+    shop.write("gateway.key", "41".repeat(32));
+    shop.apply("drop = 'caps'\nproducts.CAP.stock = 1");
+    shop.ok("drop key add caps 1 --key-file gateway.key");
+    let users = ["ada", "bob", "cleo", "dan", "eve", "finn", "gus", "hal"];
+    for (user, product) in users.iter().flat_map(|user| [(user, "AIR"), (user, "BOOT")]) {
+        shop.run(&format!("cart hold {user}-{product} {product} --user {user} --enter"));
+    }
+    shop.ok("drop start sneakers --yes");
+    wait_for(|| shop.units("AIR") == json!([0, 2, 0]));
+    let states = |shop: &LostShop, product| {
+        users.map(|user| shop.run(&format!("cart show {user}-{product}")).1["state"].clone())
+    };
+    let drawn = states(&shop, "AIR");
+    await_log(&shop);
+    follower.stop();
+    let stored = fs::read(files(&shop, "log").remove(0)).unwrap();
+    assert!(!stored.windows(15).any(|it| it == [0x41; 15]));
+
+    let restored = shop.lose_and_restore("backups", &[]);
+    assert_eq!(restored["secrets"], "renewed", "{restored}");
+    assert_eq!(restored["sales_without_secrets"], json!(["caps"]));
+    shop.sell_again("--skip-catch-up");
+    assert_eq!(states(&shop, "AIR"), drawn);
+    assert_ne!(drawn.iter().filter(|it| **it == drawn[0]).count(), users.len(), "{drawn:?}");
+    shop.ok("drop start boots --yes");
+    wait_for(|| shop.units("BOOT") == json!([0, 2, 0]));
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_room_gets_new_keys_if_the_backup_has_none() {
+    let mut shop = LostShop::start();
+    let mut follower = follow(&shop, "");
+    shop.apply("drop = 'caps'\nwaiting_room.rate = '5/s'\nproducts.CAP.stock = 5");
+    shop.ok("drop start caps --yes");
+    let join = |shop: &LostShop| shop.shell("sluice room join caps --user ada").1.trim().to_owned();
+    let claim = |shop: &LostShop, place: &str| {
+        shop.run(&format!("room claim caps --user ada --place {place} --wait")).0
+    };
+    let old_place = join(&shop);
+    shop.ok("product put CASE --stock 1");
+    await_log(&shop);
+    follower.stop();
+    assert_eq!(shop.lose_and_restore("backups", &[])["drops_with_new_secrets"], json!(["caps"]));
+    shop.sell_again("--skip-catch-up");
+    assert_eq!([claim(&shop, &old_place), claim(&shop, &join(&shop))], [1, 0]);
 }
 
 #[test]
@@ -229,7 +277,7 @@ fn a_raffle_keeps_its_entries_and_a_consumer_hears_of_its_draw_after_the_pause()
     shop.write("raffle.toml", RAFFLE);
     shop.ok("apply raffle.toml --accept offers; drop postpone sneakers --until +24h --yes");
     shop.ok("group create shop --kind confirmed,joined");
-    let mut follower = follow(&shop, "--log");
+    let mut follower = follow(&shop, "");
     for user in ["ada", "bob", "cleo"] {
         shop.run(&format!("cart hold {user} AIR --user {user} --enter --note card"));
     }
@@ -262,7 +310,7 @@ fn a_raffle_keeps_its_entries_and_a_consumer_hears_of_its_draw_after_the_pause()
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn a_clock_that_is_set_back_hides_no_newer_backup() {
     let shop = start_shop(&[]);
-    let mut follower = follow(&shop, "--log");
+    let mut follower = follow(&shop, "");
     sell(&shop, "ada");
     restart(&mut follower);
     sell(&shop, "bob");

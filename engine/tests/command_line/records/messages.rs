@@ -93,7 +93,7 @@ fn messages_of_another_cluster_and_other_files_change_nothing() {
         assert!(shop.refuses("--messages other", "clusters").contains("another cluster"));
     }
     shop.write("orders.csv", "order,user,product,quantity\nB-1,bob,PHONE,1\n");
-    assert!(shop.refuses("--messages orders.csv", "bad_messages").contains("--orders"));
+    assert!(shop.refuses("--messages orders.csv", "bad_messages").contains("--payments"));
     shop.write("damaged", format!("{own}{{\"sequence\":\"\n{own}"));
     let line = format!("damaged, line {}", own.lines().count() + 1);
     assert!(shop.refuses("--messages damaged", "bad_messages").contains(&line));

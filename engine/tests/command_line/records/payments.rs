@@ -1,14 +1,9 @@
-//! Messages and lists bring back references, payments and refunds.
+//! Messages bring back references, payments and refunds.
 
-use serde_json::json;
-use sluice_testkit::saved_forms::saved_forms;
 use sluice_testkit::{NatsServer, wait_for};
 
-use super::follow::{follow, sell};
 use super::relays::stream_contents;
 use super::shop::LostShop;
-
-const HEADER: &str = "order,user,product,quantity,state,reference,payment";
 
 pub(super) fn hold(shop: &LostShop, cart: &str) -> String {
     shop.hold(&format!("{cart} PHONE --user {cart}")).reference
@@ -43,31 +38,31 @@ fn assert_answers(shop: &LostShop, [paid, open]: &[String; 2]) {
     assert_eq!(settle(shop, open, "p3"), "sold");
 }
 
+/// Loses all after a backup but the messages.
+fn lose<T>(shop: &mut LostShop, later: impl Fn(&LostShop) -> T) -> T {
+    shop.record_catalogue();
+    shop.ok("backup backup");
+    let result = later(shop);
+    shop.write("messages", shop.tail());
+    shop.lose_and_restore("backup", &[]);
+    result
+}
+
 #[test]
-#[ignore = "needs setpriv: apt-get install util-linux"]
-fn a_following_backup_has_the_answers_to_payments() {
+fn messages_have_the_answers_to_payments() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 9");
-    let mut follower = follow(&shop, "--every 1h");
-    let references = pay_twice(&shop);
-    sell(&shop, "last");
-    follower.stop();
-    shop.lose_and_restore("backups", &[]);
-    assert_eq!(shop.ok("reconcile --catch-up --messages backups")["refunds"], 1);
+    let references = lose(&mut shop, pay_twice);
+    assert_eq!(shop.ok("reconcile --catch-up --messages messages")["refunds"], 1);
     assert_answers(&shop, &references);
 }
 
 #[test]
-#[ignore = "needs setpriv: apt-get install util-linux"]
 fn a_refusal_names_an_unpaid_cart_that_a_catch_up_has_brought_back() {
     let mut shop = LostShop::start();
     shop.ok("product put PHONE --stock 9 --per-user-limit 1");
-    let mut follower = follow(&shop, "--every 1h");
-    hold(&shop, "ann");
-    sell(&shop, "last");
-    follower.stop();
-    shop.lose_and_restore("backups", &[]);
-    shop.ok("reconcile --catch-up --messages backups");
+    lose(&mut shop, |shop| hold(shop, "ann"));
+    shop.ok("reconcile --catch-up --messages messages");
     resume(&shop, "--accept-risk");
     let (_, refusal) = shop.run("cart hold phone PHONE --user ann");
     assert_eq!(refusal["unpaid_cart"], "ann", "{refusal}");
@@ -101,69 +96,4 @@ mod thorough {
         assert_eq!(shop.ok(&format!("reconcile --catch-up --nats {}", nats.url()))["refunds"], 1);
         assert_answers(&shop, &references);
     }
-}
-
-#[test]
-fn a_list_has_payments_and_refunds() {
-    let mut shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9");
-    let [held, plain, back, other] = ["held", "plain", "back", "other"].map(|it| hold(&shop, it));
-    shop.ok(&format!("payment settle {back} b1; payment settle {other} o1"));
-    shop.ok("confirm 'plain#1'; backup backup");
-    let [new, void] = ["new", "void"].map(|cart| hold(&shop, cart));
-    shop.lose_and_restore("backup", &[]);
-
-    let rows = format!(
-        "{HEADER}\nheld#1,held,PHONE,1,paid,{held},h1\nplain#1,plain,PHONE,1,paid,{plain},p1\n\
-         new#1,new,PHONE,1,refunded,{new},n2\nnew#1,,CASE,1,,,\nnew#1,new,PHONE,1,paid,{new},n1\n\
-         void,,,,voided,{void},v1\nback#1,back,PHONE,1,refunded,{back},b1\n\
-         other#1,other,PHONE,1,paid,{other},o2\n"
-    );
-    for (nth, form) in saved_forms(&rows).into_iter().enumerate() {
-        shop.write("orders.csv", form);
-        let report = shop.ok("reconcile --catch-up --orders orders.csv");
-        assert_eq!(report["refunds"], if nth == 0 { 2 } else { 0 }, "{report}");
-        let different = [0, 1].map(|nth| &report["findings"][nth]["of"]);
-        assert_eq!(different, ["other#1", "back#1"], "{report}");
-    }
-    let text = resume(&shop, "--accept-risk --accept-catalogue");
-    assert!(text.contains("under way gets `unknown`"), "{text}");
-    for (reference, payment, answer) in [
-        (&held, "h1", "sold"),
-        (&plain, "p1", "sold"),
-        (&new, "n1", "sold"),
-        (&new, "n2", "refund paid_twice"),
-        (&void, "v1", "refund cancelled"),
-        (&void, "v2", "unknown lost"),
-        (&back, "b1", "sold"),
-        (&other, "o1", "sold"),
-    ] {
-        assert_eq!(settle(&shop, reference, payment), answer, "{payment}");
-    }
-    assert_eq!(shop.units("PHONE"), json!([4, 0, 5]));
-}
-
-#[test]
-fn a_list_with_unclear_payments_changes_nothing() {
-    let mut shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9; backup backup");
-    let [a, b] = ["a", "b"].map(|cart| hold(&shop, cart));
-    shop.lose_and_restore("backup", &[]);
-    for (row, cause) in [
-        (format!("b#1,b,PHONE,1,paid,{a},p2"), "not from the cart"),
-        (format!("b,,,,voided,{a},p2"), "not from the cart"),
-        (format!("b#1,b,PHONE,1,paid,{},p2", b.to_lowercase()), "expected a reference"),
-        (format!("a#2,a,PHONE,1,paid,{a},p2"), "A cart is paid once"),
-        (format!("a#1,a,PHONE,1,refunded,{a},card"), "as paid"),
-        (format!("b#1,b,PHONE,1,paid,{b},card"), "a way to pay"),
-        (format!("b#1,b,PHONE,1,voided,{b},p2\nb#1,b,PHONE,1,,{b},p3"), "state of this payment"),
-    ] {
-        shop.write("orders.csv", format!("{HEADER}\na#1,a,PHONE,1,paid,{a},card\n{row}\n"));
-        let (_, output) = shop.run("reconcile --catch-up --orders orders.csv");
-        assert!(output["rows"][0]["cause"].to_string().contains(cause), "{output}");
-    }
-    // The export of a shop can have these columns with other contents.
-    shop.write("orders.csv", format!("{HEADER}\na#1,a,PHONE,1,paid,XKBKNABJK,card\n"));
-    let report = shop.ok("reconcile --catch-up --orders orders.csv");
-    assert_eq!([&report["taken_over"], &report["incomplete_payments"]], [1, 1], "{report}");
 }

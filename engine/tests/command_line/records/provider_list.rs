@@ -14,27 +14,27 @@ use super::log::{await_log, restore, start_shop};
 use super::payments::{hold, settle};
 use super::shop::LostShop;
 
-const HEADER: &str = "payment,state,time,reference,cart,user,items";
+pub(super) const HEADER: &str = "payment,state,time,reference,cart,user,items";
 
 /// The payment of a cart has the name of the cart, and a 1.
-fn row(cart: &str, state: &str, reference: &str) -> String {
+pub(super) fn row(cart: &str, state: &str, reference: &str) -> String {
     let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
     format!(r#"{cart}1,{state},{now},{reference},{cart},{cart},"{{""PHONE"": 1}}""#)
 }
 
-fn write_list(shop: &LostShop, rows: &[String]) -> String {
+pub(super) fn write_list(shop: &LostShop, rows: &[String]) -> String {
     let text = format!("{HEADER}\n{}\n", rows.join("\n"));
     shop.write("payments.csv", &text);
     text
 }
 
 /// The log has what `before` does, and lacks what `after` does.
-fn lose<A, B>(
+pub(super) fn lose<A, B>(
     shop: &mut LostShop,
     before: impl Fn(&LostShop) -> A,
     after: impl Fn(&LostShop) -> B,
 ) -> (A, B) {
-    let mut follower = follow(shop, "--log");
+    let mut follower = follow(shop, "");
     let known = before(shop);
     await_log(shop);
     follower.stop();
@@ -43,14 +43,14 @@ fn lose<A, B>(
     (known, lost)
 }
 
-fn column(output: &Value, table: &str, name: &str) -> Vec<String> {
+pub(super) fn column(output: &Value, table: &str, name: &str) -> Vec<String> {
     let rows = output[table].as_array().unwrap_or_else(|| panic!("{output}"));
     let mut cells: Vec<_> = rows.iter().map(|row| row[name].as_str().unwrap().to_owned()).collect();
     cells.sort();
     cells
 }
 
-fn unknown(shop: &LostShop) -> Vec<String> {
+pub(super) fn unknown(shop: &LostShop) -> Vec<String> {
     column(&shop.ok("payment unknown"), "payments", "payment")
 }
 
@@ -88,19 +88,17 @@ fn a_list_in_the_pause_leaves_no_payment_unknown() {
     let drill = shop.ok("drill backups --backup-key-file key --payments payments.csv");
     assert_eq!(
         (&drill["sold"], &drill["resume_needs"]),
-        (&json!(1), &json!(["counts", "old_nodes"]))
+        (&json!(3), &json!(["counts", "old_nodes"]))
     );
-    for sold in [1, 0] {
+    for _ in 0..2 {
         let report = shop.ok("reconcile --catch-up --payments payments.csv");
-        assert_eq!(
-            (&report["payments_sold"], &report["payments_held"]),
-            (&json!(sold), &json!(sold))
-        );
-        assert_eq!(column(&report, "sales_to_check", "payment"), ["bob1"]);
+        assert_eq!([&report["payments_sold"], &report["payments_voided"]], [3, 1]);
+        assert_eq!(column(&report, "sales_to_check", "payment"), ["ann1", "bob1", "cleo1"]);
+        assert_eq!(shop.units("PHONE"), json!([8, 1, 0]), "it is only a plan");
     }
+    let text = shop.shell("sluice reconcile --catch-up --payments payments.csv").1;
+    assert!(!text.contains("no findings"), "{text}");
     shop.sell_again("");
-    assert_eq!(hold(&shop, "ann"), references[0], "a further click gets the same payment");
-    shop.ok("cart hold cleo --user cleo");
     assert_eq!(shop.ok("payment decide payments.csv")["payments_sold"], 0, "the rows are old");
     assert_eq!(settle_four(&shop, &references), ["sold", "sold", "sold", "refund cancelled"]);
     assert_eq!((shop.units("PHONE"), unknown(&shop)), (json!([6, 0, 3]), Vec::new()));
@@ -113,7 +111,6 @@ fn a_list_in_the_pause_leaves_no_payment_unknown() {
 fn unknown_payments_are_listed_until_one_command_decides_them() {
     let mut shop = start_shop(&[]);
     let references = lose_four(&mut shop);
-    assert_eq!(shop.run("payment decide payments.csv").1["error"], "paused");
     shop.sell_again("--skip-catch-up");
     assert_eq!(settle_four(&shop, &references), ["unknown lost"; 4]);
     assert_eq!(settle(&shop, &references[0], "ann2"), "unknown lost");
@@ -122,7 +119,7 @@ fn unknown_payments_are_listed_until_one_command_decides_them() {
     wait_for(|| shop.shell("sluice status").1.contains("Staff must decide 5 payments"));
 
     let report = shop.ok("payment decide payments.csv");
-    assert_eq!(column(&report, "sales_to_check", "payment"), ["bob1"]);
+    assert_eq!(column(&report, "sales_to_check", "payment"), ["ann1", "bob1", "cleo1"]);
     assert_eq!(settle_four(&shop, &references), ["sold", "sold", "sold", "refund cancelled"]);
     assert_eq!(shop.tail().matches(r#""kind":"confirmed""#).count(), 3, "consumers hear of each");
     // The list has lacked this one.
@@ -209,7 +206,7 @@ fn a_sale_whose_units_are_missing_waits_for_staff_and_other_shops_are_left_alone
     let foreign = Reference::new(cart_order_id("far", 1).id(), 777, 1, 1).to_string();
     let old = format!("far1,paid,2020-01-01T00:00Z,{foreign},far,far,");
     write_list(&shop, &[row("ann", "paid", &ann), old]);
-    let report = shop.ok("reconcile --catch-up --payments payments.csv");
+    let report = shop.findings("--payments payments.csv");
     assert_eq!(column(&report, "payment_findings", "finding"), ["unknown"]);
     assert_eq!(report["payments_untouched"], 1);
     shop.sell_again("");
@@ -229,6 +226,8 @@ fn a_payment_that_may_be_shipped_is_never_refunded_and_staff_can_dismiss_it() {
     shop.sell_again("--skip-catch-up");
     shop.ok("product write-off PHONE 9");
     assert_eq!(shop.run("payment decide payments.csv").1["outcome"], "not_decided");
+    assert_eq!(unknown(&shop), [""; 0], "a command that fails has changed nothing");
+    shop.ok("payment decide payments.csv --yes");
     assert_eq!(unknown(&shop), ["ann1", "bob1"]);
 
     for outcome in ["dismissed", "not_listed"] {
@@ -261,7 +260,7 @@ fn a_list_without_the_last_known_sale_is_not_complete() {
     };
     let (_, bob) = lose(&mut shop, |shop| sell(shop, "ann"), |shop| sell(shop, "bob"));
     write_list(&shop, &[]);
-    assert_eq!(shop.ok("reconcile --catch-up --payments payments.csv")["unlisted_payment"], "ann1");
+    assert_eq!(shop.findings("--payments payments.csv")["unlisted_payment"], "ann1");
     shop.sell_again("");
     assert_eq!(shop.run("payment decide payments.csv").1["outcome"], "not_decided");
     assert_eq!(settle(&shop, &bob, "bob1"), "unknown lost");
@@ -321,6 +320,7 @@ fn a_list_is_read_as_people_save_it_and_what_is_unclear_is_refused() {
         let report = shop.ok("reconcile --catch-up --payments payments.csv");
         assert_eq!(column(&report, "sales_to_check", "payment"), ["ann1"]);
     }
+    shop.sell_again("--accept-catalogue");
     assert_eq!(shop.units("PHONE"), json!([8, 0, 1]));
 }
 
@@ -342,12 +342,10 @@ fn a_cart_whose_numbers_have_begun_again_stays_paid() {
     let paid = hold(&shop, "ann");
     assert_eq!(shop.ok(&format!("payment settle {paid} p1"))["order"], "ann#1");
     shop.write("messages", shop.tail());
-    shop.write(
-        "paid.csv",
-        format!("order,user,product,quantity,reference,payment\nann#1,ann,PHONE,1,{paid},p1\n"),
-    );
+    let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+    write_list(&shop, &[format!(r#"p1,paid,{now},{paid},ann,ann,"{{""PHONE"": 1}}""#)]);
 
-    for source in ["--messages messages", "--orders paid.csv"] {
+    for source in ["--messages messages", "--payments payments.csv"] {
         shop.lose_and_restore("backup", &[]);
         shop.ok(&format!("reconcile --catch-up {source}"));
         shop.sell_again("--accept-catalogue");
@@ -357,30 +355,6 @@ fn a_cart_whose_numbers_have_begun_again_stays_paid() {
             ("sold".into(), json!([8, 0, 1]))
         );
     }
-}
-
-#[test]
-#[ignore = "needs setpriv: apt-get install util-linux"]
-fn a_list_of_orders_sells_no_purchase_again_under_another_id() {
-    let mut shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9");
-    let [ann, bob] = ["ann", "bob"].map(|cart| {
-        let first = hold(&shop, cart);
-        shop.ok(&format!("cart hold {cart} --user {cart}"));
-        hold(&shop, cart);
-        first
-    });
-    assert_eq!(shop.ok(&format!("payment settle {ann} p1"))["order"], "ann#2");
-    shop.ok("backup backup");
-    shop.lose_and_restore("backup", &[]);
-
-    shop.write("paid.csv", "order,user,product,quantity\nann,ann,PHONE,1\n");
-    assert!(shop.refuses("--orders paid.csv", "bad_rows").contains("cart-7#1"));
-    let rows = format!("ann#1,ann,PHONE,1,{ann},p1\nbob#1,bob,PHONE,1,{bob},p2\n");
-    shop.write("paid.csv", format!("order,user,product,quantity,reference,payment\n{rows}"));
-    let report = shop.ok("reconcile --catch-up --orders paid.csv");
-    assert_eq!((&report["known"], &report["taken_over"]), (&json!(1), &json!(1)));
-    assert_eq!(shop.units("PHONE"), json!([7, 0, 2]));
 }
 
 #[test]

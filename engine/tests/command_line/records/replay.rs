@@ -13,16 +13,18 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
-use sluice_core::ledger::command::{CommandBatch, EntryPayload};
+use sluice_core::ledger::command::{CommandBatch, EntryPayload, without_secrets};
+use sluice_core::ledger::effect::{EffectSink, LedgerEvent};
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_core::stream::EventBlock;
-use sluice_protocol::ClusterId;
+use sluice_protocol::event::EventRecord;
+use sluice_protocol::{Answer, ClusterId, ProductId};
 use sluice_storage::rescue::backup_file::{
     BackupHeader, BackupMembers, BackupRecord, BackupWriter,
 };
 use sluice_storage::rescue::log_file::{LogHeader, LogPosition, LogRecord};
-use sluice_storage::rescue::survivor::{Survivor, apply_committed};
+use sluice_storage::rescue::survivor::{Survivor, apply_committed, apply_disclosed};
 use sluice_testkit::command::{sluice_command, succeed};
 use zerocopy::IntoBytes;
 
@@ -137,7 +139,7 @@ fn write_log(ledger: &mut Ledger, steps: &[Step<'_>], folder: &Path) -> Vec<Vec<
 }
 
 fn encode_events(block: &EventBlock) -> Vec<Vec<u8>> {
-    let encode = |event: &sluice_protocol::event::EventRecord| {
+    let encode = |event: &EventRecord| {
         let mut bytes = event.as_bytes().to_vec();
         block.texts_of(event).encode(&mut bytes);
         bytes
@@ -168,6 +170,49 @@ fn assert_same_state(mut lost: Ledger, restored: &mut Ledger, shop: usize) {
     let [lost, restored] = images.map(|image| image.sections().collect::<Vec<_>>());
     let differing = lost.iter().zip(&restored).position(|(own, other)| own != other);
     assert_eq!((differing, lost.len()), (None, restored.len()), "shop {shop}");
+}
+
+/// Collects what a log without a key needs.
+#[derive(Default)]
+struct DisclosingSink {
+    disclosed: Vec<u8>,
+    events: Vec<LedgerEvent>,
+}
+
+impl EffectSink for DisclosingSink {
+    fn on_answer(&mut self, _: Answer) {}
+
+    fn on_available_change(&mut self, _: ProductId, _: i64) {}
+
+    fn on_event(&mut self, event: LedgerEvent) {
+        self.events.push(event);
+    }
+
+    fn on_disclosure(&mut self, value: &mut [u8]) {
+        self.disclosed.extend_from_slice(value);
+    }
+}
+
+fn assert_same_events_without_secrets(lost: &mut Ledger, steps: &[Step<'_>], shop: usize) {
+    let mut copy = |has_secrets: bool| {
+        let mut image = lost.freeze();
+        if !has_secrets {
+            image.take_secrets();
+        }
+        let sections: Vec<_> = image.sections().collect();
+        Ledger::from_sections(sections.iter().map(Vec::as_slice), 0, HashKey::new(2)).unwrap()
+    };
+    let (mut real, mut replayed) = (copy(true), copy(false));
+    for step in steps {
+        let (entry, mut sink) = (step.entry(&real), DisclosingSink::default());
+        real.apply(entry.index, entry.term, &entry.data, &mut sink).unwrap();
+        let data = without_secrets(&entry.data).map_or(Vec::new(), |data| data.into_owned());
+        let entry = LogEntry { data: data.into(), ..entry };
+        let block = apply_disclosed(&mut replayed, &entry, sink.disclosed).unwrap();
+        let events = block.iter().flat_map(|block| block.events()).map(EventRecord::event);
+        let expected = sink.events.into_iter().map(|it| EventRecord::from(it).event());
+        assert!(events.eq(expected), "shop {shop}, entry {}", entry.index);
+    }
 }
 
 fn kinds_in(step: &Step<'_>) -> Vec<Discriminant<CommandBatch>> {
@@ -203,6 +248,7 @@ fn generated_shops_come_back_byte_for_byte() {
         log[1..backup].iter().for_each(|step| step.apply(&mut lost));
         let folder = tempfile::tempdir().unwrap();
         write_backup(&mut lost, folder.path());
+        assert_same_events_without_secrets(&mut lost, stored, shop);
         let events = write_log(&mut lost, stored, folder.path());
 
         // No restore can follow the end of time.

@@ -24,7 +24,7 @@ fn a_resume_without_a_record_says_in_numbers_what_can_go_wrong() {
     assert_eq!(refused["products_with_limits"], json!(["PHONE"]));
     assert!(refused["missing_time_ms"].as_u64() > Some(0));
     let (_, text) = shop.shell("sluice resume --skip-catch-up");
-    for part in ["15 units", "13 orders", "1 product and 1 drop", "--messages", "--orders"] {
+    for part in ["15 units", "13 orders", "1 product and 1 drop", "--messages", "--payments"] {
         assert!(text.contains(part), "{text}");
     }
 

@@ -56,7 +56,7 @@ mod thorough {
         let mut shop = start_shop(&[]);
         shop.ok(&format!("product put CASE --stock {}", orders + 1));
         let mut sink = shop.spawn(&format!("postgres-sink --postgres {}", database.url()));
-        let mut follower = follow(&shop, "--log");
+        let mut follower = follow(&shop, "");
         let lag = |name: &str| shop.ok("status")["ledger"][name].clone();
         let await_sink = || wait_for(|| shop.ok("group show postgres-sink")["lag"] == 0);
 
@@ -81,9 +81,12 @@ mod thorough {
             let sources = format!("--postgres '{}' --payments payments.csv", database.url());
             let report = timed("catch-up", || shop.ok(&format!("reconcile --catch-up {sources}")));
             assert_eq!(report["all_sales_to_check"], 2000, "{report}");
-            shop.sell_again("");
+            timed("resume", || shop.sell_again(""));
             buy(&shop, orders..orders + 1, 1);
         });
+        sink.restart();
+        let repair = format!("resume --postgres '{}'", database.url());
+        assert_eq!(timed("the repair", || shop.ok(&repair))["rows_repaired"], 1000);
         assert_eq!(shop.units("CASE"), serde_json::json!([0, 0, orders + 1]));
     }
 }

@@ -74,6 +74,21 @@ impl LostShop {
         output["message"].as_str().unwrap().to_owned()
     }
 
+    /// Writes a provider's list in which this cart has paid for one unit.
+    pub fn write_paid(&self, file: &str, reference: &str, cart: &str, user: &str, product: &str) {
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let row = format!(r#"{cart}1,paid,{now},{reference},{cart},{user},"{{""{product}"": 1}}""#);
+        self.write(file, format!("payment,state,time,reference,cart,user,items\n{row}\n"));
+    }
+
+    /// Runs a catch-up that has findings.
+    #[track_caller]
+    pub fn findings(&self, flags: &str) -> Value {
+        let (exit, output) = self.run(&format!("reconcile --catch-up {flags}"));
+        assert_eq!((exit, &output["outcome"]), (1, &json!("caught_up")), "{flags}: {output}");
+        output
+    }
+
     /// Lets the events describe the catalogue, as a relay does when it starts.
     pub fn record_catalogue(&self) {
         run(async { Client::connect(&self.node.url).await.unwrap().record_catalogue().await })

@@ -45,7 +45,7 @@ def check_orders(tutorial: Tutorial) -> None:
                 expected = (sale.order, sale.form.user, sale.form.goods + sale.exchanged)
                 is_same = (shown.order, shown.user, goods_of(shown)) == expected
                 has_ids = (shown.reference, shown.payment) == (sale.reference, sale.payment)
-                oracle.require(is_same and has_ids == sale.has_ids, ONE_ORDER, shown, sale)
+                oracle.require(is_same and has_ids, ONE_ORDER, shown, sale)
                 returned = sale.returned() + sale.exchanged
                 oracle.require(Goods(shown.returned) == returned, ONE_RETURN, shown, sale)
             case HeldCart() if hold := cart.hold:

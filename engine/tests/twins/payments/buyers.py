@@ -158,7 +158,7 @@ class Buyers:
     def exchange(self) -> None:
         """Support sends other laces, perhaps before the capture."""
         sales = [it for it in self.oracle.sales() if it.kept()["LACES"] and not it.exchanged]
-        sale = self.pick(sales if self.tutorial.has_whole_source else [])
+        sale = self.pick(sales)
         self.tutorial.twin.call(Call("POST", f"{self.tutorial.twin.group}/accept-exchanges"))
         laces = [{"product": "LACES", "quantity": 1}]
         body = {"order": sale.order, "items": laces, "new_items": laces}
@@ -200,8 +200,6 @@ class Buyers:
             decision = Sold(answer["order"])
         elif status_of(answer) == "refund":
             decision = Refund(answer["cause"], "")
-        # If a lost answer was a refund, the shop has crashed before it could act on it.
-        self.oracle.lost_refunds.discard(charge.id)
         self.oracle.settled(charge, decision)
         if not isinstance(decision, Unknown):
             self.tutorial.webhook(charge.id)

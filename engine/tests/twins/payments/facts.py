@@ -50,8 +50,6 @@ class Promise:
     has_slow_notice: bool = False
     is_slow: bool = False
     is_before_restore: bool = False
-    # No source of the catch-up has it.
-    is_lost: bool = False
 
 
 @dataclass
@@ -61,7 +59,6 @@ class Sale:
     order: str
     form: Form
     card: str | None
-    has_ids: bool = True
     # These have come back in an exchange for the same goods.
     exchanged: Goods = field(default_factory=Goods)
     returns: dict[str, Goods] = field(default_factory=dict)

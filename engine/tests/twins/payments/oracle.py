@@ -50,10 +50,6 @@ class Oracle:
         self.step_ms = self.night_ms = now_ms()
         self.stocks = Goods(STOCKS)
         self.carts: defaultdict[str, Cart] = defaultdict(Cart)
-        # The payments whose refund only the lost cluster knew.
-        self.lost_refunds: set[str] = set()
-        # No source has their end, but a later order of their cart. They last until their deadline.
-        self.stray_holds: list[Cart] = []
         self.seen: Counter[str] = Counter()
         self.findings: list[tuple[str, str]] = []
 
@@ -130,7 +126,7 @@ class Oracle:
 
     def settled(self, charge: Charge, decision: Decision) -> None:
         cart = self.carts[charge.form.cart]
-        if cart.sale and cart.sale.payment == charge.id and cart.sale.has_ids:
+        if cart.sale and cart.sale.payment == charge.id:
             self.check_repeated_sale(cart.sale, decision)
         elif failed := cart.failed.get(charge.id):
             self.check_repeated_sale(failed, decision)
@@ -170,7 +166,6 @@ class Oracle:
         self.seen["sold" if charge.form.orders_the_same(cart.hold) else "sold late"] += 1
         certain, _ = self.causes(charge)
         self.require(not certain, ONE_ORDER, "sold", charge, certain)
-        self.require(charge.id not in self.lost_refunds, FINAL, "refunded, and sold", charge)
         form = cart.late_form(charge.reference)
         self.end_hold(cart)
         cart.sale = cart.sale or Sale(charge.id, charge.reference, order, form, charge.card)
@@ -206,8 +201,6 @@ class Oracle:
         certain = self.obstacles(cart.late_form(charge.reference)) | self.card_obstacles(charge)
         if promise.is_cancelled:
             certain.add("cancelled")
-        if promise.is_lost:
-            return certain, certain | {"too_late"}
         if not self.may_be_over(promise):
             return certain, certain
         if promise.is_slow and not promise.is_before_restore:
@@ -221,7 +214,7 @@ class Oracle:
         """What keeps a cart from having these goods instead of its hold."""
         hold = self.carts[form.cart].hold
         growth = form.goods - hold.goods if hold else form.goods
-        others = [cart for name, cart in self.carts.items() if name != form.cart] + self.stray_holds
+        others = [cart for name, cart in self.carts.items() if name != form.cart]
         found = set()
         for product in growth:
             taken = sum(it.units()[product] for it in others)
@@ -248,10 +241,8 @@ class Oracle:
     def doubts(self, charge: Charge) -> set[str]:
         """`evicted` is never true: the ledger has space, and no return period ends."""
         cart = self.carts[charge.form.cart]
-        found = {"sold_without_id"} if cart.sale and not cart.sale.has_ids else set()
-        if cart.promises[charge.reference].is_before_restore and cart.reference != charge.reference:
-            found.add("lost")
-        return found
+        is_old = cart.promises[charge.reference].is_before_restore
+        return {"lost"} if is_old and cart.reference != charge.reference else set()
 
     def may_be_over(self, promise: Promise) -> bool:
         return self.may_have_aged(promise.ended_ms)
@@ -265,7 +256,7 @@ class Oracle:
         return any(it.is_before_restore or self.may_be_over(it) for it in awaited)
 
     def taken(self, product: str) -> int:
-        return sum(it.units()[product] for it in [*self.carts.values(), *self.stray_holds])
+        return sum(it.units()[product] for it in self.carts.values())
 
     def sales(self) -> list[Sale]:
         return [cart.sale for cart in self.carts.values() if cart.sale]
@@ -277,21 +268,3 @@ class Oracle:
         for cart in self.carts.values():
             for promise in cart.promises.values():
                 promise.is_before_restore = True
-
-    def roll_back(self, known: defaultdict[str, Cart], orders: set[str], has_ids: bool) -> None:
-        """The events have ended at `known`. Of the time since, a list has only the paid orders.
-
-        `orders` were held at that time.
-        """
-        for name, cart in self.carts.items():
-            old = known[name]
-            self.lost_refunds |= cart.refunds.keys() - old.refunds.keys()
-            for reference, promise in cart.promises.items():
-                old.promises.setdefault(reference, replace(promise, is_lost=True))
-            old.reference = None
-            if cart.sale and not old.sale:
-                if old.hold and cart.sale.order not in orders:
-                    self.stray_holds.append(Cart(old.hold))
-                old.hold = None
-                old.sale = replace(cart.sale, card=None, has_ids=has_ids, returns={})
-        self.carts = known

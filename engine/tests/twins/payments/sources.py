@@ -1,24 +1,16 @@
 """A twin with one source for a catch-up. It is restored as `docs/operate/backup.md` says."""
 
-import csv
 import getpass
 import json
 import signal
 import socket
 from contextlib import ExitStack
-from pathlib import Path
 
 from programs import Json, free_address, output, start, stop, until
-from steps import Call, Moment
+from steps import Call
 from twin import SETTINGS, Site, Twin
 
-from .facts import Sale
-
-# These have each event.
-COMPLETE = ["postgres", "mysql", "nats", "messages"]
-# These need a list of the paid orders: after a table that lags, alone, or alone and without the ids
-# of payments.
-INCOMPLETE = ["lagging", "list", "bare_list"]
+SOURCES = ["postgres", "mysql", "nats"]
 
 
 class SourcedTwin(Twin):
@@ -26,8 +18,7 @@ class SourcedTwin(Twin):
         super().__init__(site, name, nodes, retention_ms)
         self.source = name
         self.servers = ExitStack()
-        self.has_table = name not in ("nats", "messages", "list", "bare_list")
-        self.has_connector = self.has_table or name == "nats"
+        self.has_table = name != "nats"
         self.events: dict[int, Json] = {}
 
     def open(self) -> None:
@@ -38,39 +29,12 @@ class SourcedTwin(Twin):
             self.connector, self.group = "relay", "groups/relay-nats"
             self.source_flag = f"--nats={self.start_nats()}"
         super().open()
-        if not self.has_connector:
-            # The ledger folds no order whose events a group has not read.
-            assert self.command("group", "remove", "postgres-sink", "--yes")["ok"]
-
-    def start_sink(self) -> None:
-        if self.has_connector:
-            super().start_sink()
-
-    def wait_for_sink(self) -> None:
-        if self.has_connector:
-            super().wait_for_sink()
-
-    def back_up(self) -> None:
-        if self.source != "messages":
-            self.perform(Moment.BACKUP)
-            return
-        folder = self.folder / "backup"
-        folder.mkdir()
-        self.source_flag = f"--messages={folder}"
-        words = ["backup", str(folder), "--follow", self.ops_flag, self.server_flag()]
-        self.processes.append(start([self.site.sluice, *words], self.folder / "backup.log"))
-        until("the backup is written", lambda: list(folder.glob("*.backup")))
 
     def stop_recording(self) -> None:
         """The source gets all events up to now, and no later one."""
         self.read_events()
         self.wait_for_sink()
-        if self.source == "messages":
-            last = f'"sequence":{max(self.events)},'.encode()
-            files = self.folder.joinpath("backup").glob
-            until("it is saved", lambda: any(last in it.read_bytes() for it in files("*.jsonl")))
-        if self.has_connector or self.source == "messages":
-            stop(self.processes.pop(), signal.SIGTERM)
+        stop(self.processes.pop(), signal.SIGTERM)
 
     def read_events(self) -> list[Json]:
         words = ["tail", "--from=beginning", "--no-follow", "--json", "--deadline=60s"]
@@ -82,19 +46,6 @@ class SourcedTwin(Twin):
         report = self.command("reconcile", "--catch-up", flag, self.ops_flag)
         assert report["ok"], report
         return report
-
-    def write_list(self, sales: list[Sale]) -> Path:
-        columns = ["order", "user", "product", "quantity", "reference", "payment"]
-        width = 4 if self.source == "bare_list" else 6
-        with (self.folder / "paid.csv").open("w", encoding="utf-8", newline="") as file:
-            writer = csv.writer(file)
-            writer.writerow(columns[:width])
-            for it in sales:
-                for item in it.form.goods.items():
-                    writer.writerow(
-                        [it.order, it.form.user, *item, it.reference, it.payment][:width]
-                    )
-        return self.folder / "paid.csv"
 
     def start_front(self) -> str:
         address = free_address()

@@ -73,8 +73,6 @@ class Tutorial:
         self.form = Form("", "", Goods())
         self.walks_away = False
         self.crashes = False
-        # A list of paid orders has neither failed payments nor exchanges.
-        self.has_whole_source = True
         code = printed_file("docs/start/tutorial.md", "shop.py")
         self.program = load(
             code, shop=self, provider=self.call_provider, print=lambda *_, **__: None
@@ -146,7 +144,7 @@ class Tutorial:
         failed_payment: str | None = None,
     ) -> None:
         [sale] = [it for it in self.oracle.sales() if it.reference == reference]
-        if failed_payment and self.has_whole_source:
+        if failed_payment:
             result = self.shop.take_back(reference, failed_payment=failed_payment)
             self.log("failed", sale.form.cart, failed_payment, result)
             self.oracle.require(result == TakenBack(False), ONE_RETURN, sale, result)
@@ -154,12 +152,8 @@ class Tutorial:
             return
         self.returns.append((reference, name, goods))
         own_id = name or f"return:{reference}"
-        if sale.has_ids:
-            answer = self.shop.take_back(reference, id=name, items=goods)
-            repeated = answer.repeated if isinstance(answer, TakenBack) else None
-        else:
-            by_order = self.shop.client.return_units(sale.order, id=own_id, items=goods)
-            repeated = by_order.repeated if by_order.ok else None
+        answer = self.shop.take_back(reference, id=name, items=goods)
+        repeated = answer.repeated if isinstance(answer, TakenBack) else None
         self.log("return", sale.form.cart, own_id, goods, repeated)
         self.oracle.taken_back(sale, own_id, goods, repeated)
 

@@ -37,10 +37,13 @@ class Buyers:
 
     def run(self, steps: int) -> None:
         for _ in range(steps):
-            cart = self.random.randrange(CARTS)
-            match self.random.choices(["click", "release", "pay", "webhook"], [6, 2, 3, 3])[0]:
+            kinds = ["click", "release", "pay", "webhook", "return"]
+            match self.random.choices(kinds, [12, 4, 6, 6, 1])[0]:
                 case "click":
+                    cart = self.random.randrange(CARTS)
                     self.shop.check_out(f"cart-{cart}", user_of(cart), self.random.choice(GOODS))
+                case "return":
+                    self.send_back()
                 case "release":
                     self.release()
                 case "pay":
@@ -49,6 +52,21 @@ class Buyers:
                     due = [it for it in self.shop.payments.values() if it.has_webhook]
                     for payment in self.random.sample(due, min(len(due), 2)):
                         self.shop.webhook(payment)
+
+    def click(self, buyers: int) -> None:
+        """Newcomers buy what is free."""
+        for _ in range(buyers):
+            name = f"newcomer-{self.random.getrandbits(40)}"
+            if payment := self.shop.check_out(name, name, self.random.choice(GOODS)):
+                self.shop.pay(payment, is_debit=False)
+                self.shop.webhook(payment)
+
+    def send_back(self) -> None:
+        sent = [it for it in self.shop.payments.values() if it.id in self.shop.shipped]
+        if sent := [it for it in sent if "RARE" not in it.items]:
+            payment = self.random.choice(sent)
+            payment.state = "refunded"
+            self.shop.take_back(payment)
 
     def pick_pending(self) -> Payment | None:
         pending = [it for it in self.shop.payments.values() if it.state == "pending"]

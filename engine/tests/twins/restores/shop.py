@@ -45,6 +45,8 @@ class Payment:
     has_webhook: bool = False
     # The shop stores it after the answer `sold`.
     order: str = ""
+    # The first final answer of a settle.
+    heard: str = ""
 
 
 class Shop:
@@ -57,7 +59,7 @@ class Shop:
         # For each payment, the sequences of the events of its sale.
         self.sales: dict[str, set[int]] = defaultdict(set)
         self.shipped: set[str] = set()
-        self.unknown: set[str] = set()
+        self.faults: list[str] = []
         self.crashes = True
         self.seen: Counter[str] = Counter()
 
@@ -83,15 +85,35 @@ class Shop:
             result = self.sluice.settle(payment.reference, payment.id)
             self.seen[f"settle {type(result).__name__}"] += 1
             if isinstance(result, Unknown):
-                self.unknown.add(payment.id)
+                return
+            if payment.heard == "Sold" and isinstance(result, Refund):
+                self.faults.append(f"it has heard `sold`, and then `refund`: {payment}")
+            payment.heard = payment.heard or type(result).__name__
             if self.crashes and self.random.random() < 0.2:
                 return
-            if isinstance(result, Sold):
+            if isinstance(result, Sold) and self.fails_capture(payment):
+                payment.state = "voided"
+                self.take_back(payment)
+            elif isinstance(result, Sold):
                 payment.state, payment.order = "paid", result.order
             elif isinstance(result, Refund):
                 payment.state = "voided" if payment.state == "authorised" else "refunded"
         payment.has_webhook = False
         self.ship()
+
+    def fails_capture(self, payment: Payment) -> bool:
+        """A winner of the raffle would have no second chance."""
+        is_open = self.crashes and payment.state == "authorised" and "RARE" not in payment.items
+        return is_open and self.random.random() < 0.15
+
+    def take_back(self, payment: Payment) -> None:
+        """Reports a failed capture, or a parcel that has come back and was refunded."""
+        self.seen[f"back {payment.state}"] += 1
+        self.shipped.discard(payment.id)
+        if payment.state == "voided":
+            self.sluice.take_back(payment.reference, failed_payment=payment.id)
+        else:
+            self.sluice.take_back(payment.reference, payment=payment.id, id=f"refund:{payment.id}")
 
     def deliver_webhooks(self) -> None:
         for payment in [it for it in self.payments.values() if it.has_webhook]:
@@ -140,14 +162,14 @@ class Shop:
         self.ship()
 
     def ship(self) -> None:
-        paid = {it.id for it in self.payments.values() if it.order}
+        paid = {it.id for it in self.payments.values() if it.order and it.state == "paid"}
         self.shipped |= paid & self.sales.keys()
 
-    def export(self, path: Path) -> Path:
+    def export(self, path: Path, rows: int, has_orders: bool) -> Path:
         with path.open("w", encoding="utf-8", newline="") as file:
             writer = csv.writer(file)
             writer.writerow(COLUMNS)
-            for it in self.payments.values():
+            for it in list(self.payments.values())[:rows]:
                 row = [it.id, it.state, it.time_ms, it.reference, it.cart, it.user]
-                writer.writerow([*row, json.dumps(it.items), it.order])
+                writer.writerow([*row, json.dumps(it.items), it.order * has_orders])
         return path

@@ -88,12 +88,12 @@ impl ModelApplier<'_> {
             Command::ConfirmVersion(id, version) => Ok(self.confirm_version(*id, *version)),
             Command::Cancel(id, reason) => Ok(self.cancel(*id, *reason)),
             Command::Resolve(id) => Ok(self.resolve(*id)),
-            Command::Return(run) => {
-                return self.execute_run(run, |it, items, texts| it.take_back(items, texts, None));
-            }
+            Command::Return(run) => return self.execute_run(run, Self::return_order),
             Command::Settle(item) => self.settle_payment(item),
             Command::AnnouncePayment(item) => self.announce_payment(item),
-            Command::ReturnPurchase(run) => return self.execute_run(run, Self::return_purchase),
+            Command::ReturnPurchase(run) => {
+                return self.execute_run(run, Self::return_known_purchase);
+            }
             Command::MoveHold(item) => self.move_hold(item),
             Command::ReplaceOrder(run) => return self.execute_run(run, Self::replace_order),
             Command::Put(put, age_ms) => Ok(self.put(put, *age_ms)),

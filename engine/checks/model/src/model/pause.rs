@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::restore::ResumeItem;
-use sluice_protocol::{Answer, ClusterId, ReservationState, Status};
+use sluice_protocol::{Answer, ClusterId, ReservationState, Status, Texts};
 
 use super::applier::{EntryChanges, ModelApplier};
 use super::product::ModelProduct;
@@ -87,6 +89,9 @@ impl ModelApplier<'_> {
             MoveHold, ReplaceOrder, Reserve, Resolve, Retire, Return, ReturnPurchase, Seal,
             SetStock, Settle,
         };
+        if self.format >= 7 && matches!(command, Return(_) | ReturnPurchase(_)) {
+            return false;
+        }
         self.state.restore.is_paused
             && matches!(
                 command,
@@ -109,6 +114,34 @@ impl ModelApplier<'_> {
                     | Seal(_)
                     | Retire(_)
             )
+    }
+
+    /// In the pause, a return waits unless its sale is known: a catch-up may still bring it.
+    pub(super) fn return_order(
+        &mut self,
+        items: &[ReturnItem],
+        texts: &[Texts],
+    ) -> Result<Vec<Answer>, Answer> {
+        let orders = || self.past_orders(&items[0], texts[0].fields()).into_iter();
+        if self.state.restore.is_paused && orders().all(|it| it.is_unpaid() || it.is_forgotten()) {
+            return Err(Answer::busy(Answer::RESTORED_RETRY_MS));
+        }
+        self.take_back(items, texts, None)
+    }
+
+    /// The same for a return by its reference.
+    pub(super) fn return_known_purchase(
+        &mut self,
+        items: &[PurchaseReturnItem],
+        texts: &[Texts],
+    ) -> Result<Vec<Answer>, Answer> {
+        let is_paused = self.state.restore.is_paused;
+        self.return_purchase(items, texts).map_err(|answer| match answer.status() {
+            Some(Status::UnknownReservation) if is_paused => {
+                Answer::busy(Answer::RESTORED_RETRY_MS)
+            }
+            _ => answer,
+        })
     }
 
     /// Records that the takeover is complete, or ends the pause. `Err` contains a refusal.

@@ -178,7 +178,7 @@ impl ModelApplier<'_> {
     }
 
     /// The orders of this user that have had the id, the newest first.
-    fn past_orders(&self, item: &ReturnItem, sent: TextFields<'_>) -> Vec<PastOrder> {
+    pub(super) fn past_orders(&self, item: &ReturnItem, sent: TextFields<'_>) -> Vec<PastOrder> {
         let (id, name) = (item.order().0, sent.link().map_or(&[][..], |(_, name)| name));
         let (user, purchases) = (item.user().map(|user| user.0), &self.state.purchases);
         let record = self.state.records.get(&id).filter(|record| !record.state.took_nothing());

@@ -1,26 +1,21 @@
-//! `sluice backup --follow`: takes backups at an interval, and stores each change in between.
+//! `sluice backup --follow`: takes backups at an interval, and stores the log in between.
 
 use std::cell::RefCell;
 use std::fs::{File, TryLockError};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use sluice_client::{Client, Error};
 
 use super::BackupArgs;
-use super::follow_events::EventFollower;
 use super::follow_log::LogFollower;
 use super::health::BackupHealth;
-use super::log_feed;
 use super::schedule::BackupSchedule;
 use crate::command::cluster::health_reports::report_during;
 use crate::command::input::file::usage_error;
 use crate::command::input::signals::stop_signal;
 use crate::command::output::{CommandError, Exit, printer};
 use crate::command::server_client::ServerArgs;
-
-/// How often a backup that stores events asks whether the nodes send their log now.
-const LOG_INQUIRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs until a signal arrives.
 pub(super) fn run(args: &BackupArgs) -> Exit {
@@ -50,31 +45,8 @@ async fn follow(
     client: &Client,
     health: &RefCell<BackupHealth>,
 ) -> Result<Exit, CommandError> {
-    let restore = client.restore_status().await?;
     let cluster = client.cluster_id().ok_or(Error::Unanswered)?;
-    let schedule = || BackupSchedule::new(args, cluster, health);
-    let follow_events = async || match EventFollower::start(schedule(), client, restore).await {
-        Ok(mut follower) => follower.follow().await,
-        Err(error) => error,
-    };
-    if !args.log {
-        return Err(follow_events().await);
-    }
-    // During an upgrade, events are better than nothing.
-    if let Some(why) = log_feed::refusal(args, cluster).await {
-        printer::report(&format!("sluice: storing events until a node sends its log: {why}"));
-        health.borrow_mut().set_lacks_log(true);
-        let offered = async {
-            while log_feed::refusal(args, cluster).await.is_some() {
-                tokio::time::sleep(LOG_INQUIRY_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            error = follow_events() => return Err(error),
-            () = offered => health.borrow_mut().set_lacks_log(false),
-        }
-    }
-    Err(LogFollower::start(schedule())?.follow().await)
+    Err(LogFollower::start(BackupSchedule::new(args, cluster, health))?.follow().await)
 }
 
 /// Two commands would append to the same file.

@@ -2,11 +2,13 @@
 //!
 //! The log goes on while a backup is taken. Then its entries after that backup are copied into a
 //! new file. So the old file reaches at least to the new one, and an older backup has no hole
-//! either. After a hole, the entries wait in a file without a name for a new backup.
+//! either. After a hole, the entries wait in a file without a name for a new backup. So they do after a
+//! change of the key, because a restore has only one.
 
 use std::io;
 use std::time::{Duration, Instant};
 
+use sluice_server::metrics::services::ServiceSymptom;
 use sluice_storage::rescue::log_file::LogRecord;
 use tokio::sync::mpsc;
 
@@ -29,6 +31,8 @@ pub(super) struct LogFollower<'a> {
     feed: mpsc::Receiver<FeedItem>,
     /// `None` until a node has answered.
     file: Option<LogFile>,
+    /// The id of the key of the entries that arrive. `None` until a node has said it.
+    key_id: Option<[u8; 8]>,
     heartbeat: BackupHeartbeat,
     /// Whether the log cannot be applied to the last backup.
     needs_backup: bool,
@@ -41,7 +45,7 @@ impl<'a> LogFollower<'a> {
     pub(super) fn start(schedule: BackupSchedule<'a>) -> Result<Self, CommandError> {
         let BackupSchedule { args, cluster, .. } = schedule;
         let files = files_of(&args.target, cluster);
-        let last = files.map_err(|error| schedule.write_error("the log", &error))?.pop();
+        let last = files.map_err(|error| schedule.write_error(&error))?.pop();
         let file = last.and_then(|path| {
             let name = path.display().to_string();
             let report = |error: &_| printer::report(&format!("sluice: leaving {name}: {error}"));
@@ -51,6 +55,7 @@ impl<'a> LogFollower<'a> {
             schedule,
             feed: log_feed::start(args, cluster, file.as_ref().map(|it| it.position().index)),
             file,
+            key_id: None,
             heartbeat: BackupHeartbeat::start(args, cluster),
             needs_backup: false,
             last_record: Instant::now(),
@@ -70,31 +75,39 @@ impl<'a> LogFollower<'a> {
     }
 
     fn advance(&mut self, phase: BackupPhase) -> Result<BackupPhase, CommandError> {
-        let Some(file) = &mut self.file else { return Ok(phase) };
+        if self.key_id.is_none() && !self.is_cut_off {
+            return Ok(phase);
+        }
         let is_needed = self.needs_backup && self.schedule.has_paused_for(EXTRA_BACKUP_PAUSE);
         match phase {
             BackupPhase::Waiting if is_needed || self.schedule.is_due() => {
                 self.needs_backup = false;
-                file.expect_backup();
-                Ok(self.schedule.start(true))
+                self.file.iter_mut().for_each(LogFile::expect_backup);
+                Ok(self.schedule.start(self.key_id))
             }
             BackupPhase::Taking(result) => self.schedule.poll(result),
-            BackupPhase::Stored(backup) if backup.header.index <= file.position().index => {
-                self.switch_to(*backup)
-            }
-            unchanged => Ok(unchanged),
+            BackupPhase::Stored(backup) => self.switch_to(backup),
+            BackupPhase::Waiting => Ok(phase),
         }
     }
 
-    fn switch_to(&mut self, backup: StoredBackup) -> Result<BackupPhase, CommandError> {
-        let file = self.file.as_mut().expect("the log has reached the backup");
-        if !file.can_continue(backup.header.index) {
+    fn switch_to(&mut self, backup: Box<StoredBackup>) -> Result<BackupPhase, CommandError> {
+        let Some(file) = self.file.as_mut().filter(|_| backup.key_id.is_some()) else {
+            // No node has sent a log yet. A backup is better than nothing.
+            self.schedule.finish(*backup, None);
+            return Ok(BackupPhase::Waiting);
+        };
+        if backup.key_id != self.key_id || !file.can_continue(backup.header.index) {
             // The log has begun again meanwhile. The next backup is still due, or was asked for.
             return Ok(BackupPhase::Waiting);
         }
+        if backup.header.index > file.position().index {
+            return Ok(BackupPhase::Stored(backup));
+        }
         let next = file.continue_beside(&backup.path, &backup.header);
-        *file = next.map_err(|error| self.schedule.write_error("the log", &error))?;
-        self.schedule.finish(backup, "log_file", LOG_EXTENSION);
+        *file = next.map_err(|error| self.schedule.write_error(&error))?;
+        let path = backup.path.with_extension(LOG_EXTENSION);
+        self.schedule.finish(*backup, Some(&path));
         Ok(BackupPhase::Waiting)
     }
 
@@ -105,18 +118,28 @@ impl<'a> LogFollower<'a> {
         let count = tokio::time::timeout(STEP_WAIT, received).await;
         assert!(count != Ok(0), "the thread of the feed has failed");
         let result = items.into_iter().try_for_each(|item| self.take(item));
-        self.sync().map_err(|error| self.schedule.write_error("the log", &error))?;
-        let stalls = self.last_record.elapsed() >= STALL_MAX;
-        self.schedule.health.borrow_mut().set_log_stalls(stalls);
+        self.sync().map_err(|error| self.schedule.write_error(&error))?;
+        let mut health = self.schedule.health.borrow_mut();
+        health.set(ServiceSymptom::LogStalls, self.last_record.elapsed() >= STALL_MAX);
+        health.set(ServiceSymptom::NoLog, !self.file.as_ref().is_some_and(LogFile::has_name));
+        health.set(ServiceSymptom::KeysDiffer, self.heartbeat.has_found_other_key());
         result
     }
 
     fn take(&mut self, item: FeedItem) -> Result<(), CommandError> {
         match item {
             FeedItem::Start(after) => {
-                self.begin_after(after).map_err(|it| self.schedule.write_error("the log", &it))?;
+                let first = self.file.as_ref().map(|old| old.position().index + 1);
+                self.begin_after(after).map_err(|it| self.schedule.write_error(&it))?;
+                if let Some(first) = first {
+                    let cause = format!("the nodes no longer have the entries from {first} on");
+                    self.ask_for_backup(&cause);
+                }
+                self.needs_backup = true;
             }
-            FeedItem::Record(record) => self.store(&record),
+            FeedItem::Record(record) => {
+                self.store(&record).map_err(|it| self.schedule.write_error(&it))?;
+            }
             FeedItem::Trouble(error) => {
                 if !std::mem::replace(&mut self.is_cut_off, true) {
                     printer::report(&format!("sluice: no log arrives; retrying: {}", error.line()));
@@ -130,32 +153,31 @@ impl<'a> LogFollower<'a> {
     fn begin_after(&mut self, index: u64) -> io::Result<()> {
         let BackupSchedule { args, cluster, .. } = self.schedule;
         let next = LogFile::unnamed(&args.target, cluster, index)?;
-        if let Some(mut old) = self.file.replace(next) {
-            old.sync()?;
-            let first = old.position().index + 1;
-            self.ask_for_backup(&format!("the nodes no longer have the entries from {first} on"));
-        }
-        Ok(())
+        self.file.replace(next).map_or(Ok(()), |mut old| old.sync())
     }
 
-    fn store(&mut self, record: &LogRecord) {
-        let file = self.file.as_mut().expect("a feed begins with its start");
-        let key_id = file.key_id();
-        file.push(record);
-        if key_id.is_some() && key_id != file.key_id() {
-            self.ask_for_backup("the log is sealed with another key now");
+    fn store(&mut self, record: &LogRecord) -> io::Result<()> {
+        if let LogRecord::Source(source) = record {
+            self.key_id = Some(source.key_id);
+            let file = self.file.as_ref().expect("a feed begins with its start");
+            if file.key_id().is_some_and(|id| id != source.key_id) {
+                self.begin_after(file.position().index)?;
+                self.ask_for_backup("the log has another key now");
+            }
         }
+        self.file.as_mut().expect("a feed begins with its start").push(record);
         self.last_record = Instant::now();
         if std::mem::take(&mut self.is_cut_off) {
             printer::report("sluice: the log arrives again");
         }
+        Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {
         let Some(file) = &mut self.file else { return Ok(()) };
         file.sync()?;
         if file.has_name() {
-            self.heartbeat.report(file.position().sequence, Some(file.position().index));
+            self.heartbeat.report(file.position(), file.key_id());
         } else if file.forget_name() {
             self.ask_for_backup("the file of the log was deleted or moved");
         }

@@ -31,12 +31,9 @@ impl BackupHealth {
         self.report.set(ServiceSymptom::BackupFails, true);
     }
 
-    pub(super) fn set_lacks_log(&mut self, lacks_log: bool) {
-        self.report.set(ServiceSymptom::NoLog, lacks_log);
-    }
-
-    pub(super) fn set_log_stalls(&mut self, stalls: bool) {
-        self.report.set(ServiceSymptom::LogStalls, stalls);
+    /// Until the first backup, the command is only starting.
+    pub(super) fn set(&mut self, symptom: ServiceSymptom, applies: bool) {
+        self.report.set(symptom, applies && !self.report.has(ServiceSymptom::Starting));
     }
 
     pub(super) fn report(&self, now: Instant) -> ServiceReport {

@@ -1,14 +1,16 @@
 //! Tells the nodes how far `sluice backup --follow` is, for `sluice status --drop`. They answer
-//! whether they have secrets that its last backup lacks.
+//! whether their key differs from the one that a restore needs.
 
 use std::io::Read;
-use std::sync::mpsc::{self, Receiver, SyncSender};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, SyncSender};
 use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use sluice_client::ClusterId;
-use sluice_server::backup::secrets::SecretsMark;
+use sluice_storage::rescue::log_file::LogPosition;
 
 use super::BackupArgs;
 use crate::command::input::arguments::OpsAddress;
@@ -20,70 +22,55 @@ const REPORT_PAUSE: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 /// Has a thread for each node, so that a lost one delays nothing. They end with this value.
-pub(super) struct BackupHeartbeat {
-    nodes: Vec<SyncSender<BackupProgress>>,
-    /// The secrets in the last backup.
-    pub(super) secrets: Option<SecretsMark>,
-    /// The reported secrets for which a node has newer ones.
-    outdated: Receiver<Option<SecretsMark>>,
-}
+pub(super) struct BackupHeartbeat(Vec<ReportedNode>);
 
-struct BackupProgress {
-    sequence: u64,
-    index: Option<u64>,
-    secrets: Option<SecretsMark>,
+struct ReportedNode {
+    reports: SyncSender<(LogPosition, Option<[u8; 8]>)>,
+    /// Its last answer.
+    has_other_key: Arc<AtomicBool>,
 }
 
 impl BackupHeartbeat {
     pub(super) fn start(args: &BackupArgs, cluster: ClusterId) -> Self {
-        let (answers, outdated) = mpsc::sync_channel(1);
-        let start =
-            |ops: &OpsAddress| start_thread(args.clone(), ops.clone(), cluster, answers.clone());
-        Self { nodes: args.ops.iter().map(start).collect(), secrets: None, outdated }
+        Self(args.ops.iter().map(|ops| start_thread(args.clone(), ops.clone(), cluster)).collect())
     }
 
-    /// Call it after each step. It never waits. `index` is the last entry of a log.
-    pub(super) fn report(&self, sequence: u64, index: Option<u64>) {
-        for node in &self.nodes {
+    /// Call it after each step, with the last stored entry and the id of its key. It never waits.
+    pub(super) fn report(&self, position: LogPosition, key_id: Option<[u8; 8]>) {
+        for node in &self.0 {
             // A thread that is busy takes a later report.
-            let _ = node.try_send(BackupProgress { sequence, index, secrets: self.secrets });
+            let _ = node.reports.try_send((position, key_id));
         }
     }
 
-    /// Takes the answers, and returns whether one says that the last backup lacks a secret.
-    pub(super) fn take_request_for_backup(&self) -> bool {
-        self.outdated.try_iter().any(|reported| reported == self.secrets)
+    pub(super) fn has_found_other_key(&self) -> bool {
+        self.0.iter().any(|node| node.has_other_key.load(Ordering::Relaxed))
     }
 }
 
-/// `None` if the node has no key, or does not answer.
-pub(super) fn read_secrets(node: &OpsClient<'_>) -> Option<SecretsMark> {
+/// `None` if the node does not say.
+pub(super) fn read_key_id(node: &OpsClient<'_>) -> Option<[u8; 8]> {
     let setup = read_json(node.get("/setup").ok()?);
-    serde_json::from_value(setup["secrets"].clone()).ok()
+    serde_json::from_value(setup["backup_key_id"].clone()).ok()
 }
 
-fn start_thread(
-    args: BackupArgs,
-    ops: OpsAddress,
-    cluster: ClusterId,
-    outdated: SyncSender<Option<SecretsMark>>,
-) -> SyncSender<BackupProgress> {
-    let (sender, reports) = mpsc::sync_channel(0);
+fn start_thread(args: BackupArgs, ops: OpsAddress, cluster: ClusterId) -> ReportedNode {
+    let (reports, received) = mpsc::sync_channel(0);
+    let has_other_key = Arc::new(AtomicBool::new(false));
+    let last_answer = Arc::clone(&has_other_key);
     thread::spawn(move || {
         let cluster = cluster.to_string();
-        for BackupProgress { sequence, index, secrets } in reports {
-            let report = json!({ "cluster": cluster, "sequence": sequence, "index": index, "secrets": secrets });
+        for (LogPosition { sequence, index, .. }, key_id) in received {
+            let report = json!({ "cluster": cluster, "sequence": sequence, "index": index, "key_id": key_id });
             // The node may be down. This does not harm the backup.
             let answer = OpsClient::new(&ops, &args.credentials, args.deadline)
                 .and_then(|node| node.post("/backup/following", &report));
-            if answer.is_ok_and(|body| read_json(body)["lacks_secrets"] == true) {
-                // If the queue is full, the next report gets the same answer.
-                let _ = outdated.try_send(secrets);
-            }
+            let differs = answer.is_ok_and(|body| read_json(body)["has_other_key"] == true);
+            last_answer.store(differs, Ordering::Relaxed);
             thread::sleep(REPORT_PAUSE);
         }
     });
-    sender
+    ReportedNode { reports, has_other_key }
 }
 
 fn read_json(body: impl Read) -> Json {

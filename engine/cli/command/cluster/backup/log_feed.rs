@@ -1,11 +1,11 @@
-//! Reads the log from any node that has its next entry. The entries stay sealed.
+//! Reads the log from any node that has its next entry.
 
 use std::io::BufReader;
 use std::thread;
 
 use sluice_client::ClusterId;
 use sluice_storage::rescue::log_file::{LogReader, LogRecord};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 use super::BackupArgs;
 use super::schedule::STEP_WAIT;
@@ -56,28 +56,6 @@ pub(super) fn start(
     receiver
 }
 
-/// Why no node sends its log, if that is so because they are too old or have no key.
-pub(super) async fn refusal(args: &BackupArgs, cluster: ClusterId) -> Option<String> {
-    let args = args.clone();
-    let (sender, refusal) = oneshot::channel();
-    thread::spawn(move || {
-        let mut why = None;
-        for ops in &args.ops {
-            let node = OpsClient::new(ops, &args.credentials, args.deadline);
-            match node.and_then(|node| node.get(&path(cluster, None))) {
-                Ok(_) => return,
-                Err(error) if has_status(&error, HTTP_NOT_FOUND) => {
-                    why = Some(format!("{} runs an older release", ops.address));
-                }
-                Err(error) if has_status(&error, HTTP_NOT_IMPLEMENTED) => why = Some(error.line()),
-                Err(_) => {}
-            }
-        }
-        let _ = sender.send(why);
-    });
-    refusal.await.ok().flatten()
-}
-
 impl LogFeed {
     /// Copies from the first node that sends something, until that ends.
     fn ask_nodes(&mut self) -> Result<(), FeedClosed> {
@@ -97,7 +75,7 @@ impl LogFeed {
             let message =
                 format!("{}. After a restore, start this command again", errors[0].line());
             FeedItem::End(CommandError::new(Exit::Usage, "clusters", message))
-        } else if errors.iter().all(|error| error.exit() != Exit::Unavailable) {
+        } else if errors.iter().all(is_lasting) {
             FeedItem::End(errors.remove(0))
         } else {
             FeedItem::Trouble(errors.remove(0))
@@ -143,6 +121,13 @@ impl LogFeed {
 fn path(cluster: ClusterId, after: Option<u64>) -> String {
     let after = after.map_or(String::new(), |index| format!("&after={index}"));
     format!("/backup/log?cluster={cluster}{after}")
+}
+
+/// A node of an earlier release may have no log to send, until it is upgraded.
+fn is_lasting(error: &CommandError) -> bool {
+    error.exit() != Exit::Unavailable
+        && !has_status(error, HTTP_NOT_FOUND)
+        && !has_status(error, HTTP_NOT_IMPLEMENTED)
 }
 
 fn has_status(error: &CommandError, status: u16) -> bool {

@@ -3,15 +3,14 @@
 //! - `target`: the file, the folder or standard output; `file_names`: the names in a folder
 //! - `follow`: `--follow`, which takes backups on a `schedule`, and sends a `heartbeat` and its
 //!   `health`
-//! - `follow_log`: with `--log`, it writes the entries from a `log_feed` to a `log_file` beside
-//!   each backup; `follow_events`: without, it writes an `event_file`
+//! - `follow_log`: writes the entries from a `log_feed` to a `log_file` beside each backup
+//! - `event_file`: what earlier releases have written there
 //! - `restore`: `sluice restore` and `sluice recover`
 //! - `progress`: how far each of them is
 
 pub(crate) mod event_file;
 mod file_names;
 mod follow;
-mod follow_events;
 mod follow_log;
 mod health;
 mod heartbeat;
@@ -29,7 +28,6 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use sluice_server::backup::secrets::SecretsMark;
 use sluice_storage::rescue::backup_file::{
     BackupFileError, BackupHeader, BackupReader, BackupRecord,
 };
@@ -55,11 +53,11 @@ const EXAMPLES: &str = "\
 Examples:
   sluice backup shop.backup
   sluice backup /backups --keep 48 --ops db1:7480,db2:7480,db3:7480
-  sluice backup /backups --follow --log --keep 48 --ops db1:7480 --server db1:7400
+  sluice backup /backups --follow --keep 48 --ops db1:7480 --server db1:7400
   sluice backup - | zstd > shop.backup.zst";
 
 const LEFT_OUT_NOTE: &str = "Warning: the keys of tickets and waiting rooms are left out, so a \
-    restore loses all tickets and places. To include them, give each node the same backup.key_file \
+    restore voids all tickets and places. To include them, give each node the same backup.key_file \
     with the output of `openssl rand -hex 32`, and keep a copy of it.";
 
 /// Write a backup of a running cluster.
@@ -85,16 +83,16 @@ pub struct BackupArgs {
     /// Afterwards, keep only this many backups of this cluster in the folder
     #[arg(long, value_name = "FILES", value_parser = parse_files)]
     keep: Option<u64>,
-    /// Run until stopped: repeat the backup, and store each new event beside it
+    /// Run until stopped: repeat the backup, and store the log beside it
     #[arg(long)]
     follow: bool,
-    /// With --follow, store the log in place of the events, so that a restore is exact
-    #[arg(long, requires = "follow")]
+    /// Has no effect, because --follow always stores the log
+    #[arg(long, requires = "follow", hide = true)]
     log: bool,
     /// With --follow, take a backup at this interval [default: 1h]
     #[arg(long, value_name = "TIME", requires = "follow", value_parser = parse_interval)]
     every: Option<Duration>,
-    /// With --follow, read the events from these client ports
+    /// With --follow, report its health to these client ports
     #[arg(
         long,
         value_name = "HOST:PORT,…",
@@ -119,8 +117,8 @@ struct StoredBackup {
     header: BackupHeader,
     path: PathBuf,
     output: CommandOutput,
-    /// Only `--follow` asks for it.
-    secrets: Option<SecretsMark>,
+    /// The id of the key that it was asked to have.
+    key_id: Option<[u8; 8]>,
 }
 
 impl BackupArgs {
@@ -128,7 +126,8 @@ impl BackupArgs {
         if self.follow {
             return follow::run(self);
         }
-        let stored = BackupTarget::new(&self.target, self.keep).and_then(|it| self.back_up(&it));
+        let stored =
+            BackupTarget::new(&self.target, self.keep).and_then(|it| self.back_up(&it, None));
         let result = stored.map(|backup| backup.output);
         if !is_standard_input(&self.target) {
             return printer::print_result(result, self.json);
@@ -153,13 +152,18 @@ impl BackupArgs {
         self.every.unwrap_or(INTERVAL_DEFAULT)
     }
 
-    fn back_up(&self, target: &BackupTarget) -> Result<StoredBackup, CommandError> {
+    /// With `key_id`, only a node with this key takes it.
+    fn back_up(
+        &self,
+        target: &BackupTarget,
+        key_id: Option<[u8; 8]>,
+    ) -> Result<StoredBackup, CommandError> {
         let nodes =
             self.ops.iter().map(|ops| OpsClient::new(ops, &self.credentials, self.deadline));
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
         let mut remaining = nodes.iter();
         let backup = loop {
-            match self.fetch(remaining.next().expect("there is a further node"), target) {
+            match self.fetch(remaining.next().expect("there is a further node"), target, key_id) {
                 Err(error) if error.is("incomplete") && is_standard_input(&self.target) => {
                     return Err(error);
                 }
@@ -184,9 +188,13 @@ impl BackupArgs {
         &self,
         node: &OpsClient<'_>,
         target: &BackupTarget,
+        key_id: Option<[u8; 8]>,
     ) -> Result<StoredBackup, CommandError> {
+        if key_id.is_some_and(|id| heartbeat::read_key_id(node).is_some_and(|own| own != id)) {
+            let why = "a node has another backup key than the log, so its backup would not fit";
+            return Err(CommandError::new(Exit::Unavailable, "backup_key", why));
+        }
         let (file, temp_path) = target.create()?;
-        let mark = self.follow.then(|| heartbeat::read_secrets(node)).flatten();
         // Without the format, a node of the last release would send the oldest one.
         let path = if self.all_events { "/backup?events=all&format=5" } else { "/backup?format=5" };
         let input = node.get_as_of(path, Duration::ZERO)?;
@@ -224,7 +232,7 @@ impl BackupArgs {
         });
         let output = CommandOutput::success("backed_up", fields);
         let output = output.note_if(secrets == "left_out", LEFT_OUT_NOTE);
-        Ok(StoredBackup { header, path, output, secrets: mark })
+        Ok(StoredBackup { header, path, output, key_id })
     }
 }
 

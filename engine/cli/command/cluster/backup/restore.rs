@@ -44,6 +44,9 @@ const LEFT_OUT_NOTE: &str = "The drops and stored sales without secrets admit no
 const DROPS_NOTE: &str = "The drops without secrets admit nobody, until you apply their files \
     again after the catch-up. Their buyers must then join again.";
 
+const RENEWED_NOTE: &str = "The drops with new secrets keep their entries and their finished \
+    draws. But their places and tickets are void, so waiting buyers must join again.";
+
 const NOT_CHECKED_NOTE: &str =
     "A restore needs the key of the secrets. To check it too, add --backup-key-file.";
 
@@ -62,7 +65,7 @@ pub struct RestoreArgs {
     /// A file, a folder for its newest backup, or - for standard input
     #[arg(value_name = "BACKUP")]
     backup: PathBuf,
-    /// Give up the ticket keys and the waiting rooms, because the key of the backup is lost
+    /// Give up the ticket keys, the places and the log, because the key of the backup is lost
     #[arg(long)]
     without_secrets: bool,
     /// Apply the log after the backup only up to the entry before this one
@@ -246,7 +249,7 @@ impl RescueArgs {
         output = output
             .note_if(report.uncommitted.1 > 0, UNCOMMITTED_NOTE)
             .note_if(secrets == RescuedSecrets::NotChecked, NOT_CHECKED_NOTE);
-        if secrets == RescuedSecrets::LeftOut {
+        if matches!(secrets, RescuedSecrets::LeftOut | RescuedSecrets::Renewed) {
             let sales: Vec<_> =
                 report.sales_with_secrets.iter().map(|name| name.as_str()).collect();
             output = output
@@ -254,7 +257,12 @@ impl RescueArgs {
                 .field("sales_without_secrets", sales);
             let drops: Vec<_> = report.drops_with_draws.iter().map(|name| name.as_str()).collect();
             if !drops.is_empty() {
-                output = output.field("drops_without_secrets", drops).note(DROPS_NOTE);
+                output = match secrets {
+                    RescuedSecrets::Renewed => {
+                        output.field("drops_with_new_secrets", drops).note(RENEWED_NOTE)
+                    }
+                    _ => output.field("drops_without_secrets", drops).note(DROPS_NOTE),
+                };
             }
         }
         let Some((cluster, next_sequence)) = report.new else { return output };

@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::path::Path;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
@@ -35,7 +36,7 @@ pub(super) enum BackupPhase {
     Waiting,
     /// Another thread takes it.
     Taking(Receiver<Result<StoredBackup, CommandError>>),
-    /// The old file of changes must reach the backup.
+    /// The old file of the log must reach the backup.
     Stored(Box<StoredBackup>),
 }
 
@@ -58,15 +59,15 @@ impl<'a> BackupSchedule<'a> {
         self.last_start.is_some_and(|start| start.elapsed() >= pause)
     }
 
-    /// A backup that a log follows must come from a node that names its last entry.
-    pub(super) fn start(&mut self, has_log: bool) -> BackupPhase {
+    /// The backup must have the key of the log that will follow it.
+    pub(super) fn start(&mut self, key_id: Option<[u8; 8]>) -> BackupPhase {
         self.last_start = self.last_start.map(|_| Instant::now());
-        let args = BackupArgs { log: has_log, ..self.args.clone() };
+        let args = self.args.clone();
         let (sender, result) = mpsc::channel();
         std::thread::spawn(move || {
             let target = BackupTarget::new(&args.target, None);
             // The receiver is gone if the command is ending.
-            let _ = sender.send(target.and_then(|target| args.back_up(&target)));
+            let _ = sender.send(target.and_then(|target| args.back_up(&target, key_id)));
         });
         BackupPhase::Taking(result)
     }
@@ -83,8 +84,8 @@ impl<'a> BackupSchedule<'a> {
         }
     }
 
-    /// Deletes old backups, and prints the result. `field` names the file with this extension.
-    pub(super) fn finish(&mut self, backup: StoredBackup, field: &str, extension: &str) {
+    /// Deletes old backups, and prints the result.
+    pub(super) fn finish(&mut self, backup: StoredBackup, log_file: Option<&Path>) {
         self.health.borrow_mut().record_success();
         let deleted = match self.args.keep {
             Some(keep) => delete_old(&backup.path, keep),
@@ -94,9 +95,9 @@ impl<'a> BackupSchedule<'a> {
             printer::report(&format!("sluice: {}", error.line()));
             0
         });
-        let changes = backup.path.with_extension(extension).display().to_string();
+        let log_file = log_file.map(|path| path.display().to_string());
         let output = backup.output.field("deleted_backups", deleted);
-        printer::print_result(Ok(output.field(field, changes)), self.args.json);
+        printer::print_result(Ok(output.field("log_file", log_file)), self.args.json);
         self.due = *self.last_start.get_or_insert_with(Instant::now) + self.args.interval();
     }
 
@@ -114,9 +115,8 @@ impl<'a> BackupSchedule<'a> {
         Ok(BackupPhase::Waiting)
     }
 
-    /// `what` is "the events" or "the log".
-    pub(super) fn write_error(&self, what: &str, error: &io::Error) -> CommandError {
-        let message = format!("cannot store {what} in {}: {error}", self.args.target.display());
+    pub(super) fn write_error(&self, error: &io::Error) -> CommandError {
+        let message = format!("cannot store the log in {}: {error}", self.args.target.display());
         CommandError::new(Exit::Internal, "output", message)
     }
 

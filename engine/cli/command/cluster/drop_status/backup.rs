@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The shortest wait for a report. The backup sends about one each second.
 const WAIT_MIN: Duration = Duration::from_secs(2);
 
-const START_ADVICE: &str = "Start `sluice backup FOLDER --follow --log`.";
+const START_ADVICE: &str = "Start `sluice backup FOLDER --follow`.";
 
 /// Only a report from after `began` counts, so a backup that has just ended does not pass.
 pub(super) fn check(
@@ -55,11 +55,12 @@ fn wait_for_follower(survey: &NodeSurvey<'_>, began: Instant) -> Result<(), Drop
             return Err(DropFinding::error("no_backup", text));
         };
         let report = nodes().filter_map(|own| own.follower).min_by_key(|it| it.age_ms);
+        let has_other_key = nodes().filter_map(|own| own.follower).any(|it| it.has_other_key);
         let finding = match report {
             None => not_following(taken_ms),
             Some(report) if Duration::from_millis(report.age_ms) >= waited => stopped(report),
             Some(report) if report.sequence < last_event => lagging(last_event - report.sequence),
-            Some(report) if report.lacks_secrets => without_secrets(),
+            Some(_) if has_other_key => with_other_key(),
             Some(_) => return Ok(()),
         };
         if waited >= survey.deadline.max(WAIT_MIN) {
@@ -86,10 +87,10 @@ fn stopped(report: FollowerReport) -> DropFinding {
     DropFinding::error("backup_stopped", text)
 }
 
-fn without_secrets() -> DropFinding {
-    let text = "The secret of a new waiting room or ticket key is in no backup yet. `sluice backup \
-                --follow` takes one soon, or at once if you restart it.";
-    DropFinding::error("backup_lacks_secrets", text)
+fn with_other_key() -> DropFinding {
+    let text = "A restore needs another key than a node has. Give all nodes the same \
+                `backup.key_file`, and keep the old key until then.";
+    DropFinding::error("backup_keys_differ", text)
 }
 
 fn lagging(events: u64) -> DropFinding {

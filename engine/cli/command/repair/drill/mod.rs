@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use clap::{Arg, Args, ValueHint};
+use clap::{Args, ValueHint};
 use serde_json::{Value as Json, json};
 use sluice_client::Client;
 use sluice_postgres::reconcile::DATABASE_TIMEOUT_DEFAULT;
@@ -24,11 +24,12 @@ use tokio::sync::oneshot;
 
 use self::scratch_node::{ScratchAccess, ScratchNode, internal};
 use super::catch_up;
-use super::reconcile_databases::{DatabaseArgs, OrderTargets};
+use super::reconcile_databases::{DatabaseArgs, OrderTargets, only_flags};
 use super::record_files::RecordFiles;
 use crate::command::input::arguments::parse_count;
 use crate::command::input::file::usage_error;
 use crate::command::input::signals::stop_signal;
+use crate::command::ops_client::OpsClient;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 
 /// The longest deadline of a client. The node shares the machine with other work.
@@ -37,15 +38,15 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// The end of `sluice drill --help`.
 const EXIT_CODES: &str = "\
 Exit codes:
-   0  the restore and the catch-up have succeeded
-   1  the catch-up is incomplete
+   0  the restore and the catch-up have succeeded, without findings
+   1  the catch-up is incomplete, or has findings
    2  the command line is wrong, or the record does not belong to the backup
    3  the database did not answer, or the drill was interrupted
    4  the backup cannot be used";
 
 /// Rehearse a restore and its catch-up, without changing anything that is live.
 #[derive(Debug, Args)]
-#[command(after_help = EXIT_CODES, mut_arg("postgres", only_flag), mut_arg("mysql", only_flag))]
+#[command(after_help = EXIT_CODES, mut_args(only_flags))]
 pub struct DrillArgs {
     /// A file, a folder for its newest backup, or - for standard input
     #[arg(value_name = "BACKUP", value_hint = ValueHint::AnyPath)]
@@ -53,7 +54,7 @@ pub struct DrillArgs {
     /// File with the key that has encrypted the secrets in the backup
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     backup_key_file: Option<PathBuf>,
-    /// Leave out the ticket keys and the waiting rooms, because the backup's key is not at hand
+    /// Leave out the secrets and a sealed log, because the backup's key is not at hand
     #[arg(long)]
     without_secrets: bool,
     /// Continue although the data is from a later time than the clock of this machine
@@ -123,15 +124,20 @@ impl DrillArgs {
         let builder = Client::builder().token(access.token.clone()).deadline(DEADLINE);
         let client = builder.connect_deadline(DEADLINE).connect(&access.address).await?;
         if !self.database.is_given() && !self.files.is_given() {
-            return report::describe(report::without_catch_up(), &client, restored).await;
+            return report::describe(report::without_catch_up(), &client, restored, false).await;
         }
         let started = Instant::now();
-        let output = self.catch_up(&client).await?;
+        let output = self.catch_up(&client, access).await?;
         let took_ms = started.elapsed().as_millis() as u64;
-        Ok(report::describe(output, &client, restored).await?.field("catch_up_took_ms", took_ms))
+        let output = report::describe(output, &client, restored, self.files.has_payments()).await?;
+        Ok(output.field("catch_up_took_ms", took_ms))
     }
 
-    async fn catch_up(&self, client: &Client) -> Result<CommandOutput, CommandError> {
+    async fn catch_up(
+        &self,
+        client: &Client,
+        access: &ScratchAccess,
+    ) -> Result<CommandOutput, CommandError> {
         let mut saved = self.files.read(client).await?;
         if let Some(tables) = self.tables()? {
             let mut databases = tables.connect(false, DATABASE_TIMEOUT_DEFAULT).await?;
@@ -140,7 +146,8 @@ impl DrillArgs {
                 Err(error) => return catch_up::failure(error),
             }
         }
-        catch_up::run_without_tables(client, saved, self.limit as usize).await
+        let ops = OpsClient::with_token(&access.ops, &access.token, DEADLINE);
+        catch_up::run((client, &ops), None, saved, self.limit as usize).await
     }
 
     fn tables(&self) -> Result<Option<OrderTargets>, CommandError> {
@@ -163,11 +170,6 @@ impl DrillArgs {
         arguments.extend(["--".into(), self.backup.clone().into()]);
         arguments
     }
-}
-
-/// The variable of a database is meant for the live sink.
-fn only_flag(database: Arg) -> Arg {
-    database.env(None)
 }
 
 fn new_runtime() -> Result<Runtime, CommandError> {

@@ -8,13 +8,16 @@ use crate::command::repair::restore_output::{missing_from, not_restored};
 use crate::command::repair::uncounted::uncounted;
 
 const NO_RECORD_NOTE: &str = "Only the backup was tested. To rehearse the catch-up too, add \
-    --postgres, --mysql, --payments, --messages, --nats or --orders.";
+    --postgres, --mysql, --payments, --messages or --nats.";
 
 const SECRETS_NOTE: &str = "The keys of tickets and waiting rooms have not come back. After a \
     real restore, their drops would admit nobody until you set them again.";
 
 const DROPS_NOTE: &str = "After a real restore, the drops without secrets would admit nobody until \
     you apply their files again.";
+
+const RENEWED_NOTE: &str =
+    "After a real restore, the buyers who wait for the drops with new secrets would join again.";
 
 const DRILL_NOTE: &str = "This was a drill, and any advice above is for a real restore. Nothing \
     live was changed, and the restored node is removed.";
@@ -29,6 +32,7 @@ pub(super) async fn describe(
     output: CommandOutput,
     client: &Client,
     restored: &Json,
+    has_plan: bool,
 ) -> Result<CommandOutput, CommandError> {
     let status = client.restore_status().await?.ok_or_else(not_restored)?;
     let products_to_count = uncounted(client, &status).await?.len();
@@ -48,8 +52,16 @@ pub(super) async fn describe(
     if let Some(entries) = restored.get("log_entries") {
         output = output.field("log_entries", entries.clone());
     }
-    if output.is_success() {
-        output = output.fields(stock(client).await?);
+    if output.is_success() || status.is_caught_up() {
+        let mut stock = stock(client).await?;
+        if has_plan {
+            // The plan has the stock as it will be.
+            stock = json!({ "products": stock["products"] });
+        }
+        output = output.fields(stock);
+    }
+    if let Some(drops) = restored.get("drops_with_new_secrets") {
+        output = output.field("drops_with_new_secrets", drops.clone()).note(RENEWED_NOTE);
     }
     if let Some(drops) = restored.get("drops_without_secrets") {
         output = output.field("drops_without_secrets", drops.clone()).note(DROPS_NOTE);

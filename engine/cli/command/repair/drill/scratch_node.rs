@@ -37,6 +37,7 @@ pub(super) struct ScratchNode {
 /// How to reach the node.
 pub(super) struct ScratchAccess {
     pub(super) address: String,
+    pub(super) ops: String,
     /// Other users of the machine must not read the buyers.
     pub(super) token: String,
 }
@@ -96,7 +97,8 @@ impl ScratchNode {
         let server = self.server.insert(ServerProcess::start(&launch).map_err(internal)?);
         server.wait_until_ready(START_TIMEOUT).await.map_err(|error| start_error(&error))?;
         let address = server.port_address("url").to_owned();
-        Ok(ScratchAccess { address, token: token.reveal().to_owned() })
+        let ops = server.port_address("ops").to_owned();
+        Ok(ScratchAccess { address, ops, token: token.reveal().to_owned() })
     }
 
     fn path(&self, name: &str) -> PathBuf {

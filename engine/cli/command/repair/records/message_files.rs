@@ -39,7 +39,7 @@ pub(crate) fn read_path(path: &Path, messages: &mut SavedMessages) -> Result<(),
     // The file beside a backup is empty if nothing has happened since.
     if messages.count() == count_before && !files.iter().any(|file| is_event_file(file)) {
         let cause = "it has no message of Sluice. Save the JSON that a relay sends, or that \
-                     `sluice tail --json` prints. For a table of orders, use --orders";
+                     `sluice tail --json` prints. For a provider's list, use --payments";
         return Err(messages.error(&input_name(path), cause));
     }
     Ok(())

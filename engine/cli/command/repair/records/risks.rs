@@ -14,13 +14,13 @@ const NAMES_MAX: usize = 20;
 
 const PREVENTION: &str = "A record of the lost orders prevents this, as long as the cluster is \
     paused. `sluice reconcile --catch-up` takes the messages of a relay with --messages or --nats, \
-    and your own export of the orders with --orders.";
+    and your provider's list with --payments.";
 
 const DROPS_RISK: &str = "- A round that began before the restore can sell its quota again, even \
     after a count. Later pauses and changes of drops are lost.";
 
-const TOO_LATE: &str = "The pause has ended, so `sluice reconcile --catch-up` with --messages or \
-    --orders can no longer prevent this. Look for repeated order ids in your order system.";
+const TOO_LATE: &str = "The pause has ended, so a catch-up can no longer prevent this. Give \
+    your provider's list to `sluice payment decide` at once, and look for repeated order ids in your order system.";
 
 /// What a cluster risks if its pause ends now.
 #[derive(Debug, Default)]

@@ -105,6 +105,12 @@ pub enum LostSecret {
 }
 
 impl CatchUpReport {
+    /// Whether this run may have changed the ledger. A known order can have got its payment.
+    pub fn has_changes(&self) -> bool {
+        let changes = self.catalogue_changes + self.stock_changes + self.refunds + self.ended_waits;
+        self.taken_over + self.known + changes > 0
+    }
+
     pub(super) fn doubt(&mut self, doubt: CatalogueDoubt) {
         self.doubts.insert(doubt);
     }

@@ -83,7 +83,7 @@ pub use self::event_fetches::{
 };
 use self::hold_decision::HoldScratch;
 pub use self::load::{FrontendCounts, FrontendLimits};
-use self::operations::leads_to_sales;
+use self::operations::{leads_to_sales, must_await_resume};
 pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::pending_frames::{NewFrame, PendingFrame};
 use crate::gate::{Gate, LentTokens};
@@ -190,7 +190,7 @@ impl Frontend {
             self.reply_all(target, request.len(), answer);
             return;
         }
-        if self.published.is_paused() && request.operation().declaration().is_from_buyer() {
+        if self.published.is_paused() && must_await_resume(request) {
             return self.reply_all(target, request.len(), Answer::busy(Answer::RESTORED_RETRY_MS));
         }
         if self.published.is_fenced() && leads_to_sales(request.operation()) {

@@ -262,6 +262,14 @@ pub(super) fn leads_to_sales(operation: Operation) -> bool {
     operation.declaration().is_from_buyer() || operation == Operation::CheckOldNodes
 }
 
+/// Staff can decide payments in the pause.
+pub(super) fn must_await_resume(request: R<'_>) -> bool {
+    match request {
+        R::Settle(items) => !items.iter().all(|item| item.is_anew()),
+        _ => request.operation().declaration().is_from_buyer(),
+    }
+}
+
 fn each<'a, Item, T>(items: &'a [Item], convert: impl Fn(&'a Item) -> T) -> Vec<T> {
     items.iter().map(convert).collect()
 }

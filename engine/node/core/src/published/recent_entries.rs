@@ -30,6 +30,8 @@ pub struct AppliedEntry {
     pub sequence: u64,
     /// Ledger time after it.
     pub time_ms: u64,
+    /// What a replay needs in place of the secrets: see `EffectSink::on_disclosure`.
+    pub disclosed: Vec<u8>,
 }
 
 /// The buffer no longer has the entry that a reader needs.
@@ -109,7 +111,7 @@ impl RecentEntries {
 }
 
 fn size_of_entry(applied: &AppliedEntry) -> usize {
-    ENTRY_OVERHEAD + applied.entry.data.len()
+    ENTRY_OVERHEAD + applied.entry.data.len() + applied.disclosed.len()
 }
 
 #[cfg(test)]
@@ -124,7 +126,7 @@ mod tests {
         for index in 11..=15 {
             let data = vec![0; 100].into();
             let entry = LogEntry { index, term: 1, kind: EntryKind::Normal, data };
-            recent.push(AppliedEntry { entry, sequence: 0, time_ms: 0 });
+            recent.push(AppliedEntry { entry, sequence: 0, time_ms: 0, disclosed: Vec::new() });
         }
         let indexes = |after, bytes| {
             let entries = recent.read_after(after, bytes)?;

@@ -124,6 +124,7 @@ impl AppliedLedger {
         let data: &[u8] = if is_membership_change { &[] } else { &entry.data };
         debug_assert!(self.answers.is_empty(), "the requests of the last entry are answered");
         let first_event = self.events.len();
+        let mut disclosed = Vec::new();
         let mut collector = EffectCollector {
             published: self.publisher.published(),
             answers: &mut self.answers,
@@ -134,6 +135,7 @@ impl AppliedLedger {
             unpaid_holds: &mut self.unpaid_holds,
             last_event: None,
             ban_changes: &mut self.ban_changes,
+            disclosed: &mut disclosed,
         };
         let previous_ms = self.ledger.now_ms();
         let previous_sequence = self.ledger.sequence();
@@ -151,6 +153,7 @@ impl AppliedLedger {
                 entry: to_disk(entry),
                 sequence: self.ledger.sequence(),
                 time_ms: self.ledger.now_ms(),
+                disclosed,
             });
         }
         if let Some(gate) = gate {

@@ -55,11 +55,16 @@ pub(super) struct EffectCollector<'a> {
     pub(super) last_event: Option<(LedgerChange, UserId, ReservationId)>,
     /// The users whose ban may have changed.
     pub(super) ban_changes: &'a mut Vec<UserId>,
+    pub(super) disclosed: &'a mut Vec<u8>,
 }
 
 impl EffectSink for EffectCollector<'_> {
     fn on_answer(&mut self, answer: Answer) {
         self.answers.push(answer);
+    }
+
+    fn on_disclosure(&mut self, value: &mut [u8]) {
+        self.disclosed.extend_from_slice(value);
     }
 
     fn on_answer_text(&mut self, id: &[u8]) {

@@ -82,6 +82,7 @@ impl EntryApplier<'_, '_> {
             let owner = owner_of_version(ReservationId(*id), UserId(*owner));
             self.lists.note_forgetting(owner, self.log.sequence(), self.log.rules());
         }
+        self.log.claims_mut().erase_name(user);
         let mut erased = self.groups.erase_dead_letters(is_own);
         erased += u64::from(self.limits.erase_ban_texts(user));
         for slot in slots.iter().copied() {

@@ -30,16 +30,20 @@ pub(crate) struct EarlyList {
 }
 
 impl EarlyList {
-    /// Adds a join whose event has this sequence. `secret` keeps users from choosing ids with small
-    /// hashes, which would inflate the estimate.
-    pub(crate) fn push(&mut self, user: UserId, sequence: u64, secret: &[u8; 32]) {
+    /// `secret` keeps users from choosing ids with small hashes, which would inflate the estimate.
+    pub(crate) fn hash(user: UserId, secret: &[u8; 32]) -> [u8; 8] {
+        let mut hasher = SipHasher13::new_with_key(secret.first_chunk().expect("16 of 32 bytes"));
+        hasher.write(&user.0.to_le_bytes());
+        hasher.finish().to_le_bytes()
+    }
+
+    /// Adds a join whose event has this sequence, with the [hash](Self::hash) of its user.
+    pub(crate) fn push(&mut self, user: UserId, sequence: u64, hash: [u8; 8]) {
         order::push_leaf(&mut self.peaks, self.len, user);
         self.len += 1;
         self.sequences = (if self.len == 1 { sequence } else { self.sequences.0 }, sequence);
 
-        let mut hasher = SipHasher13::new_with_key(secret.first_chunk().expect("16 of 32 bytes"));
-        hasher.write(&user.0.to_le_bytes());
-        let hash = hasher.finish();
+        let hash = u64::from_le_bytes(hash);
         if self.sample.get(SAMPLE_LEN - 1).is_none_or(|largest| hash < *largest)
             && let Err(index) = self.sample.binary_search(&hash)
         {

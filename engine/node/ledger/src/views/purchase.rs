@@ -187,6 +187,9 @@ impl<'a> Purchase<'a> {
     pub(crate) fn doubt_about(self, payment: PaymentText<'_>) -> Option<UnknownCause> {
         let OrderBook { log, orders, .. } = self.book;
         let reference = payment.reference;
+        if log.claims().keep(reference.cart().0) {
+            return Some(UnknownCause::Lost);
+        }
         if log.restore().has_payments_after(reference.sequence()) {
             return self.doubt_despite_list(payment);
         }

@@ -59,6 +59,11 @@ pub trait EffectSink {
     /// Tells support that a confirm has not sold the order of this user, with its first product.
     fn on_refused_payment(&mut self, _: UserId, _: ProductId, _: &Answer) {}
 
+    /// Reports a value that comes from a secret, decides something, and reveals no secret: the key
+    /// of a draw that has taken place, or the hash of a user in an estimate. A replay without the
+    /// secrets puts the value of the first run in its place.
+    fn on_disclosure(&mut self, _value: &mut [u8]) {}
+
     /// Reports refusals that a leader has handed over. The ledger does not store them.
     fn on_hand_over(&mut self, _: &ArchivedHandedRefusals) {}
 }

@@ -28,6 +28,7 @@ mod image;
 mod image_reader;
 mod imported_buyers;
 mod known_bugs;
+mod last_instant;
 mod late_confirms;
 mod limits;
 mod line_absences;

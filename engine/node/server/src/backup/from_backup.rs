@@ -5,6 +5,7 @@ use std::io::Read;
 use sluice_client::Utc;
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::{ImageError, Ledger};
+use sluice_protocol::ticket::{KeySecret, SECRET_LEN};
 use sluice_storage::recovery::on_two_threads;
 use sluice_storage::rescue::backup_file::{BackupHeader, BackupReader, BackupRecord};
 use sluice_storage::rescue::survivor::SurvivorLog;
@@ -19,7 +20,7 @@ const MISMATCH: ImageError = ImageError::Damaged("it does not match the header o
 
 impl Rescue<'_> {
     /// Reads a backup, and applies its log. Without `wants_secrets`, it needs no key, and only
-    /// checks that log.
+    /// checks a sealed log.
     pub fn restore(
         &mut self,
         input: &mut dyn Read,
@@ -29,12 +30,13 @@ impl Rescue<'_> {
         let mut dir = self.create_dir()?;
         let (mut reader, header) = BackupReader::start(input)?;
         let has_log = !log.files.is_empty();
-        let is_sealed = has_log || !header.sealed_secrets.is_empty() && header.secrets > 0;
-        let key_file = self.config.backup.key_file.as_ref().filter(|_| wants_secrets && is_sealed);
+        let is_sealed = !header.sealed_secrets.is_empty() && header.secrets > 0;
+        let key_file = self.config.backup.key_file.as_ref();
+        let key_file = key_file.filter(|_| wants_secrets && (is_sealed || has_log));
         let key =
             key_file.map(|file| BackupKey::read(file)).transpose().map_err(RescueError::Key)?;
-        let lacks_key = key.is_none() && wants_secrets && is_sealed;
-        if lacks_key && !has_log && !self.is_verification {
+        let has_no_key = key.is_none() && wants_secrets;
+        if has_no_key && is_sealed && !has_log && !self.is_verification {
             return Err(RescueError::Key("the secrets in the backup are encrypted".into()));
         }
         let secrets = self.open_secrets(&header, key.as_ref())?;
@@ -56,6 +58,7 @@ impl Rescue<'_> {
         // With other secrets than it had, the ledger would make other draws.
         let log_key = key.as_ref().filter(|_| secrets.is_some());
         let summary = self.replay(&header, log, log_key, &mut ledger, &mut events)?;
+        let lacks_key = has_no_key && (is_sealed || !summary.is_applied);
         if lacks_key && !self.is_verification {
             return Err(without_key(backup, &summary));
         }
@@ -64,16 +67,23 @@ impl Rescue<'_> {
         let mut report =
             self.describe(&ledger, (header.cluster, header.node), &members, replayed)?;
         events.count(&ledger, &mut report);
-        report.stored_log = has_log.then_some(summary);
+        let mut image = ledger.freeze();
         report.secrets = match secrets {
-            Some(_) => RescuedSecrets::Complete,
-            None if lacks_key && !header.sealed_secrets.is_empty() => RescuedSecrets::NotChecked,
-            None => RescuedSecrets::LeftOut,
+            None if lacks_key && is_sealed => RescuedSecrets::NotChecked,
+            None if image.has_placeholders() => RescuedSecrets::LeftOut,
+            Some(_) if !summary.is_plain || image.take_secrets().is_empty() => {
+                RescuedSecrets::Complete
+            }
+            _ => RescuedSecrets::Renewed,
         };
+        drop(image);
+        report.stored_log = has_log.then_some(summary);
         let Some(dir) = dir else { return Ok(report) };
         let mut image = mark_restored(&mut ledger, &report);
-        if secrets.is_none() {
-            image.remove_keys_and_lines();
+        match report.secrets {
+            RescuedSecrets::Renewed => image.renew_secrets(new_secret),
+            RescuedSecrets::LeftOut => image.remove_keys_and_lines(),
+            RescuedSecrets::Complete | RescuedSecrets::NotChecked => {}
         }
         self.complete(dir, image, report)
     }
@@ -140,9 +150,8 @@ impl Rescue<'_> {
             return Err(RescueError::EntryApplied(ledger.index()));
         }
         let first = ledger.index() + 1;
-        let step = if key.is_some() { "applying the log" } else { "checking the log" };
         let on_entry = &mut |len, block: Option<_>| {
-            (self.progress)(step, len);
+            (self.progress)("reading the log", len);
             block.map_or(Ok(()), |block| events.append(&block))
         };
         let replay = LogReplay { cluster: header.cluster, ledger, key, on_entry };
@@ -158,10 +167,16 @@ impl Rescue<'_> {
     }
 }
 
+fn new_secret() -> KeySecret {
+    let mut secret = KeySecret([0; SECRET_LEN]);
+    getrandom::fill(&mut secret.0).expect("the operating system has random numbers");
+    secret
+}
+
 fn without_key(backup: SurvivorLog, log: &LogSummary) -> RescueError {
     RescueError::Key(format!(
         "the secrets and the log are encrypted. With the key, all comes back up to {}. Without it, \
-         only the backup from {} does, and none of its tickets and waiting rooms",
+         only the backup from {} does, and its tickets and places are void",
         Utc(log.end.time_ms),
         Utc(backup.commit_ms)
     ))

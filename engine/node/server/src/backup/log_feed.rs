@@ -1,5 +1,5 @@
-//! Sends the committed entries to a backup, each sealed. It reads only the node's buffer of recent
-//! entries, so a slow backup neither delays a buyer nor keeps the log on the disk.
+//! Sends the committed entries to a backup. It reads only the node's buffer of recent entries, so a
+//! slow backup neither delays a buyer nor keeps the log on the disk.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use sluice_core::replica::disk::EntryKind;
 use sluice_storage::rescue::log_file::{LogHeader, LogPosition, LogRecord, LogSource};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::addresses;
 use super::source::BackupSource;
+use super::{addresses, stored_entry};
 use crate::backup_key::BackupKey;
 
 /// Each feed has a thread. A feed whose backup has gone ends within a second.
 pub(super) const FEEDS_MAX: usize = 8;
 
-/// The backup then asks again, so a changed key or a revoked token takes effect.
+/// The backup then asks again, so a revoked token takes effect.
 pub(crate) const FEED_TIME: Duration = Duration::from_secs(20);
 
 /// The pause of a feed that has sent all. It adds to the lag, and saves syncs on the backup's disk.
@@ -32,8 +32,6 @@ const BATCH_BYTES: usize = 256 << 10;
 /// Why a node sends no log.
 #[derive(Debug)]
 pub(crate) enum FeedRefusal {
-    /// It has no `backup.key_file`.
-    NoKey,
     /// It no longer has the next entry.
     Gone,
     /// Another node may. This is why.
@@ -43,7 +41,7 @@ pub(crate) enum FeedRefusal {
 /// A log that is ready to be sent.
 pub(crate) struct LogFeed {
     source: Arc<BackupSource>,
-    key: BackupKey,
+    key: Option<BackupKey>,
     last_index: u64,
     _permit: OwnedSemaphorePermit,
 }
@@ -52,7 +50,7 @@ impl LogFeed {
     /// Without `after`, the feed starts with the next entry that the node applies.
     pub(crate) fn open(source: Arc<BackupSource>, after: Option<u64>) -> Result<Self, FeedRefusal> {
         let unavailable = |why: &str| FeedRefusal::Unavailable(why.to_owned());
-        let key = source.read_key().map_err(FeedRefusal::Unavailable)?.ok_or(FeedRefusal::NoKey)?;
+        let key = source.read_key().map_err(FeedRefusal::Unavailable)?;
         let permit = Arc::clone(&source.feed_permits).try_acquire_owned();
         let permit =
             permit.map_err(|_| unavailable("too many backups read the log of this node"))?;
@@ -69,7 +67,8 @@ impl LogFeed {
     pub(crate) fn write(mut self, mut output: impl Write) -> io::Result<()> {
         let cluster = self.source.identity.0;
         let mut bytes = Vec::new();
-        LogHeader { cluster, after: self.last_index }.encode(&mut bytes);
+        let key_id = BackupKey::id_of(self.key.as_ref());
+        LogHeader { cluster, after: self.last_index }.encode_for_key(key_id, &mut bytes);
         let started = Instant::now();
         let mut source_due = started;
         loop {
@@ -78,14 +77,18 @@ impl LogFeed {
             let Ok(entries) = self.next_entries(BATCH_BYTES) else { return Ok(()) };
             let changes_members = entries.iter().any(|it| it.entry.kind == EntryKind::Membership);
             if changes_members || source_due <= Instant::now() {
-                self.describe_source().encode(&mut bytes);
+                if self.source.key_id() != Some(key_id) {
+                    return Ok(());
+                }
+                self.describe_source(key_id).encode(&mut bytes);
                 source_due = Instant::now() + SOURCE_INTERVAL;
             }
-            for AppliedEntry { entry, sequence, time_ms } in &entries {
+            for applied @ AppliedEntry { entry, sequence, time_ms, .. } in &entries {
                 let position =
                     LogPosition { index: entry.index, sequence: *sequence, time_ms: *time_ms };
-                let sealed = self.key.seal_entry(entry, &position.sealed_context(cluster));
-                LogRecord::Entry(position, sealed).encode(&mut bytes);
+                let context = position.sealed_context(cluster);
+                let stored = stored_entry::encode(applied, self.key.as_ref(), &context);
+                LogRecord::Entry(position, stored).encode(&mut bytes);
                 self.last_index = entry.index;
             }
             output.write_all(&bytes)?;
@@ -109,8 +112,8 @@ impl LogFeed {
         self.source.published().leader() != 0 && !self.source.shared.is_stopping()
     }
 
-    fn describe_source(&self) -> LogRecord {
+    fn describe_source(&self, key_id: [u8; 8]) -> LogRecord {
         let members = addresses::of_running_node(&self.source.shared, &self.source.client_address);
-        LogRecord::Source(LogSource { key_id: self.key.id(), members })
+        LogRecord::Source(LogSource { key_id, members })
     }
 }

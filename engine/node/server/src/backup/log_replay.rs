@@ -16,11 +16,12 @@ use sluice_protocol::ClusterId;
 use sluice_storage::recovery::StorageError;
 use sluice_storage::rescue::backup_file::BackupMembers;
 use sluice_storage::rescue::log_file::{
-    LogFileError, LogHeader, LogPosition, LogReader, LogRecord,
+    LogFileError, LogHeader, LogPosition, LogReader, LogRecord, NO_KEY,
 };
 use sluice_storage::rescue::survivor::{self, SurvivorError};
 use thiserror::Error;
 
+use super::stored_entry;
 use crate::backup_key::BackupKey;
 
 const READ_BUFFER_BYTES: usize = 256 << 10;
@@ -41,8 +42,10 @@ pub struct LogSummary {
     pub entries: u64,
     /// The last of them, or else the position of the backup.
     pub end: LogPosition,
-    /// Whether the ledger has them. This needs the key.
+    /// Whether the ledger has them. If they are sealed, this needs the key.
     pub is_applied: bool,
+    /// Whether it was stored without a key, so that the ledger has stand-ins for its secrets.
+    pub(super) is_plain: bool,
     /// Whether the last write was interrupted.
     pub is_torn: bool,
     /// The nodes that the cluster has had meanwhile.
@@ -98,7 +101,7 @@ pub(super) enum ReplayStop {
 pub(super) struct LogReplay<'a> {
     pub(super) cluster: ClusterId,
     pub(super) ledger: &'a mut Ledger,
-    /// Without it, the files are only checked.
+    /// Without it, sealed entries are only checked.
     pub(super) key: Option<&'a BackupKey>,
     /// Gets the size of each entry, and its events.
     pub(super) on_entry: &'a mut dyn FnMut(u64, Option<EventBlock>) -> Result<(), StorageError>,
@@ -114,8 +117,7 @@ impl LogReplay<'_> {
             sequence: ledger.sequence(),
             time_ms: ledger.now_ms(),
         };
-        let mut summary =
-            LogSummary { end, is_applied: self.key.is_some(), ..LogSummary::default() };
+        let mut summary = LogSummary { end, is_applied: true, ..LogSummary::default() };
         let before = log.before.unwrap_or(u64::MAX);
         let begins_early = |file: &PathBuf| open(file).is_ok_and(|(_, it)| it.after <= end.index);
         let first = log.files.iter().rposition(begins_early).unwrap_or(0);
@@ -145,6 +147,7 @@ impl LogReplay<'_> {
         if header.after > summary.end.index && summary.end.index + 1 < before {
             return Err(stop(LogFault::Hole(summary.end.index + 1, header.after), summary.end));
         }
+        let mut is_plain = false;
         loop {
             let record = reader.read();
             summary.is_torn = matches!(record, Err(LogFileError::Torn(_)));
@@ -152,15 +155,21 @@ impl LogReplay<'_> {
                 Ok(None) | Err(LogFileError::Torn(_)) => return Ok(()),
                 Err(error) => return Err(stop(error.into(), summary.end)),
                 Ok(Some(LogRecord::Source(source))) => {
+                    is_plain = source.key_id == NO_KEY;
                     if !summary.members.contains(&source.members) {
                         summary.members.push(source.members);
                     }
                 }
-                Ok(Some(LogRecord::Entry(position, sealed))) => {
+                Ok(Some(LogRecord::Entry(position, stored))) => {
                     if position.index == summary.end.index + 1 && position.index < before {
-                        let events = self.apply(position, &sealed);
+                        summary.is_applied &= is_plain || self.key.is_some() || summary.entries > 0;
+                        summary.is_plain |= is_plain && summary.is_applied;
+                        let events = match summary.is_applied {
+                            true => self.apply(position, &stored, is_plain),
+                            false => Ok(None),
+                        };
                         let events = events.map_err(|fault| stop(fault, summary.end))?;
-                        (self.on_entry)(sealed.len() as u64, events)
+                        (self.on_entry)(stored.len() as u64, events)
                             .map_err(ReplayStop::Storage)?;
                         summary.entries += 1;
                         summary.end = position;
@@ -173,20 +182,27 @@ impl LogReplay<'_> {
     fn apply(
         &mut self,
         position: LogPosition,
-        sealed: &[u8],
+        stored: &[u8],
+        is_plain: bool,
     ) -> Result<Option<EventBlock>, LogFault> {
-        let Some(key) = self.key else { return Ok(None) };
         let index = position.index;
-        let entry = key.open_entry(index, sealed, &position.sealed_context(self.cluster));
-        let entry = entry.ok_or(LogFault::OtherKey(index))?;
-        let events =
-            survivor::apply_committed(self.ledger, &entry).map_err(|error| match error {
+        let context = position.sealed_context(self.cluster);
+        let (entry, disclosed) = if is_plain {
+            let unreadable = || LogFault::Refused(index, "it is malformed".into());
+            stored_entry::read_plain(index, stored).ok_or_else(unreadable)?
+        } else {
+            let entry = self.key.and_then(|key| stored_entry::open(index, stored, key, &context));
+            (entry.ok_or(LogFault::OtherKey(index))?, Vec::new())
+        };
+        let events = survivor::apply_disclosed(self.ledger, &entry, disclosed).map_err(
+            |error| match error {
                 SurvivorError::Fatal(fatal) => {
                     LogFault::Fatal(index, format!("panicked at {}", fatal.cause))
                 }
                 SurvivorError::Log(why) => LogFault::Refused(index, why),
                 error => LogFault::Refused(index, error.to_string()),
-            })?;
+            },
+        )?;
         if (self.ledger.sequence(), self.ledger.now_ms()) != (position.sequence, position.time_ms) {
             return Err(LogFault::Diverged(index));
         }

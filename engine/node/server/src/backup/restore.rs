@@ -88,6 +88,8 @@ pub enum RescueError {
 pub enum RescuedSecrets {
     /// The ledger has all that it had.
     Complete,
+    /// The drops and the rooms have new ones, and the ticket keys are gone.
+    Renewed,
     /// The ledger has neither ticket keys nor lines.
     LeftOut,
     /// They are encrypted, and a verification had no key.

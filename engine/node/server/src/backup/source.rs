@@ -21,7 +21,6 @@ use tokio::sync::Semaphore;
 
 use super::addresses;
 use super::log_feed::FEEDS_MAX;
-use super::secrets::SecretsMark;
 use crate::backup_key::BackupKey;
 use crate::clock::system_clock_ms;
 use crate::config::Config;
@@ -51,10 +50,20 @@ pub(crate) struct BackupSource {
 pub(crate) struct FollowedState {
     /// The last event.
     pub(crate) sequence: u64,
-    /// The secrets in its last backup.
-    pub(crate) secrets: Option<SecretsMark>,
+    /// The id of the key that a restore needs.
+    pub(crate) key_id: Option<[u8; 8]>,
     /// The last entry, if it stores the log.
     pub(crate) index: Option<u64>,
+}
+
+/// The events that a backup has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum BackupEvents {
+    /// Those that a consumer group has not acknowledged.
+    Needed,
+    All,
+    /// For a command that only reads the ledger.
+    None,
 }
 
 /// A backup that is ready to be written.
@@ -95,7 +104,7 @@ impl BackupSource {
     pub(crate) fn freeze(
         &self,
         index: u64,
-        has_all_events: bool,
+        wanted: BackupEvents,
     ) -> Result<FrozenBackup<'_>, String> {
         let key = self.read_key()?;
         let events = self.events.try_lock_for(WAIT_MAX).ok_or("another backup is running")?;
@@ -108,7 +117,11 @@ impl BackupSource {
         let mut image = self.shared.freeze_ledger().ok_or("the node is stopping")?;
         let sequence = image.sequence();
         let secrets = image.take_secrets();
-        let unneeded = if has_all_events { 0 } else { image.last_unneeded() };
+        let unneeded = match wanted {
+            BackupEvents::Needed => image.last_unneeded(),
+            BackupEvents::All => 0,
+            BackupEvents::None => sequence,
+        };
         let header = BackupHeader {
             cluster: self.identity.0,
             node: self.identity.1.0,
@@ -128,15 +141,14 @@ impl BackupSource {
         self.key_file.as_deref().map(BackupKey::read).transpose()
     }
 
-    /// `None` if backups leave the secrets out.
-    pub(crate) fn secrets(&self) -> Option<SecretsMark> {
-        self.key_file.is_some().then(|| SecretsMark::of(&self.shared.published))
+    /// `None` if the key cannot be read.
+    pub(crate) fn key_id(&self) -> Option<[u8; 8]> {
+        Some(BackupKey::id_of(self.read_key().ok()?.as_ref()))
     }
 
-    /// Whether a new backup would add secrets to those of this report. A log has them all.
-    pub(crate) fn has_newer_secrets(&self, followed: FollowedState) -> bool {
-        let Some(own) = self.secrets().filter(|_| followed.index.is_none()) else { return false };
-        followed.secrets.map_or(!own.is_empty(), |stored| own.has_changed_since(stored))
+    /// Whether the key of this node would not open what this report is about.
+    pub(crate) fn has_other_key(&self, followed: FollowedState) -> bool {
+        followed.key_id.is_some_and(|key_id| self.key_id() != Some(key_id))
     }
 
     /// Takes a report of `sluice backup --follow`.

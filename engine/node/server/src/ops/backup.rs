@@ -29,7 +29,7 @@ use super::guard::{self, OpsGuard};
 use super::paths::error_response;
 use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
 use crate::backup::log_feed::{FEED_TIME, FeedRefusal, LogFeed};
-use crate::backup::source::{BackupSource, FollowedState};
+use crate::backup::source::{BackupEvents, BackupSource, FollowedState};
 
 /// Maximum time for one backup. The node gives up much earlier if the client does not read.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(6 * 3600);
@@ -75,10 +75,10 @@ async fn backup(
     Extension(account): Extension<Account>,
     uri: Uri,
 ) -> Response {
-    let Some(has_all_events) = parse_query(uri.query().unwrap_or("")) else {
+    let Some(events) = parse_query(uri.query().unwrap_or("")) else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the parameters are events=all, and format=5: upgrade an older `sluice backup`",
+            "the parameters are events=all or none, and format=5: upgrade an older `sluice backup`",
         );
     };
     let (Some(source), Some(adapter)) = (source.get().cloned(), dashboard.adapter.get()) else {
@@ -94,7 +94,7 @@ async fn backup(
     tracing::info!(target: "sluice::audit", account = account.name, "backup");
     let (pieces, body) = mpsc::channel(PIECES_MAX);
     let (refusal_sender, refusal) = oneshot::channel();
-    spawn_blocking(move || match source.freeze(index, has_all_events) {
+    spawn_blocking(move || match source.freeze(index, events) {
         // The client may have disconnected.
         Err(why) => drop(refusal_sender.send(why)),
         Ok(backup) => {
@@ -128,10 +128,6 @@ async fn log(
     }
     let feed = match spawn_blocking(move || LogFeed::open(source, after)).await {
         Ok(Ok(feed)) => feed,
-        Ok(Err(FeedRefusal::NoKey)) => {
-            let why = "this node has no backup.key_file, so it cannot seal its log";
-            return error_response(StatusCode::NOT_IMPLEMENTED, why);
-        }
         Ok(Err(FeedRefusal::Gone)) => {
             return error_response(StatusCode::GONE, "this node no longer has the next entry");
         }
@@ -178,21 +174,20 @@ async fn following(
         return error_response(StatusCode::CONFLICT, OTHER_CLUSTER);
     }
     source.record_followed(events.state);
-    Json(json!({ "ok": true, "lacks_secrets": source.has_newer_secrets(events.state) }))
-        .into_response()
+    Json(json!({ "ok": true, "has_other_key": source.has_other_key(events.state) })).into_response()
 }
 
-/// Returns whether the backup must have all events.
-fn parse_query(query: &str) -> Option<bool> {
-    let mut has_all_events = false;
+fn parse_query(query: &str) -> Option<BackupEvents> {
+    let mut events = BackupEvents::Needed;
     for pair in query.split_terminator('&') {
         match pair {
-            "events=all" => has_all_events = true,
+            "events=all" => events = BackupEvents::All,
+            "events=none" => events = BackupEvents::None,
             "format=5" => {}
             _ => return None,
         }
     }
-    Some(has_all_events)
+    Some(events)
 }
 
 fn parse_log_query(query: &str) -> Option<(&str, Option<u64>)> {

@@ -13,7 +13,6 @@ use sluice_access::role::Permission;
 
 use super::backup::{BackupSourceSlot, NOT_LOADED, unavailable};
 use super::guard::{self, OpsGuard};
-use crate::backup::secrets::SecretsMark;
 
 /// The accounts, the limits and the backups, as one node sees them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,8 +29,8 @@ pub struct NodeSetup {
     pub last_backup_ms: Option<u64>,
     /// Whether backups get the secrets.
     pub has_backup_key: bool,
-    /// The secrets that a backup would get now. `None` without a key.
-    pub secrets: Option<SecretsMark>,
+    /// Tells the keys of nodes apart.
+    pub backup_key_id: Option<[u8; 8]>,
     /// Why the key cannot be read, so that backups fail.
     pub backup_key_error: Option<String>,
     /// `None` if no `sluice backup --follow` has reported since the node started.
@@ -45,9 +44,9 @@ pub struct FollowerReport {
     pub age_ms: u64,
     /// The last event that was stored.
     pub sequence: u64,
-    /// Whether the node has secrets that are newer than the last backup.
+    /// Whether a restore needs another key than this node has.
     #[serde(default)]
-    pub lacks_secrets: bool,
+    pub has_other_key: bool,
 }
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
@@ -70,7 +69,7 @@ async fn setup(State((guard, source)): State<(OpsGuard, BackupSourceSlot)>) -> R
     let follower = source.followed.lock().map(|(arrived, state)| FollowerReport {
         age_ms: arrived.elapsed().as_millis() as u64,
         sequence: state.sequence,
-        lacks_secrets: source.has_newer_secrets(state),
+        has_other_key: source.has_other_key(state),
     });
     let setup = NodeSetup {
         accounts: guard.access.account_digests(),
@@ -79,7 +78,7 @@ async fn setup(State((guard, source)): State<(OpsGuard, BackupSourceSlot)>) -> R
         ledger_room_bytes: has_memory_limit.then(|| metrics.ledger_room_bytes.get()),
         last_backup_ms: Some(metrics.last_backup_ms.get()).filter(|time_ms| *time_ms > 0),
         has_backup_key: !matches!(key, Ok(None)),
-        secrets: source.secrets(),
+        backup_key_id: source.key_id(),
         backup_key_error: key.err(),
         follower,
     };

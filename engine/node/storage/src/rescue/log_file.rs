@@ -15,8 +15,11 @@ use super::backup_file::{BackupMembers, encode_members, parse_members};
 
 const MAGIC: [u8; 8] = *b"SLUICELG";
 
-/// The newest format.
-pub const FORMAT: u32 = 1;
+/// The newest format. In format 1, each entry is sealed.
+pub const FORMAT: u32 = 2;
+
+/// The id of the key in a source whose entries are not sealed.
+pub const NO_KEY: [u8; 8] = [0; 8];
 
 const SOURCE: u32 = 1;
 const ENTRY: u32 = 2;
@@ -72,7 +75,7 @@ pub struct LogPosition {
 /// What the node that sends the entries knows besides them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogSource {
-    /// Stands for the key with which it seals them, and reveals nothing of it.
+    /// Stands for the key with which it seals them, and reveals nothing of it. Or [`NO_KEY`].
     pub key_id: [u8; 8],
     /// The nodes of the cluster.
     pub members: BackupMembers,
@@ -83,7 +86,7 @@ pub struct LogSource {
 pub enum LogRecord {
     /// It applies to the entries that follow.
     Source(LogSource),
-    /// The next entry, sealed.
+    /// The next entry: sealed, or without its secrets.
     Entry(LogPosition, Vec<u8>),
 }
 
@@ -115,9 +118,19 @@ struct RecordHead {
 impl LogHeader {
     /// Appends the first bytes of a log.
     pub fn encode(self, output: &mut Vec<u8>) {
+        self.encode_as(FORMAT, output);
+    }
+
+    /// The same in the oldest format that can have entries with this key. During an upgrade, a
+    /// backup of the last release may read it.
+    pub fn encode_for_key(self, key_id: [u8; 8], output: &mut Vec<u8>) {
+        self.encode_as(if key_id == NO_KEY { FORMAT } else { 1 }, output);
+    }
+
+    fn encode_as(self, format: u32, output: &mut Vec<u8>) {
         let header = StoredHeader {
             magic: MAGIC,
-            format: FORMAT.into(),
+            format: format.into(),
             cluster: self.cluster.0.into(),
             after: self.after.into(),
         };

@@ -2,6 +2,7 @@
 //! they are opened, so they get a copy. The original is only read, and may be mounted read-only.
 
 use std::collections::BTreeSet;
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -217,7 +218,17 @@ pub fn apply_committed(
     ledger: &mut Ledger,
     entry: &LogEntry,
 ) -> Result<Option<EventBlock>, SurvivorError> {
-    let mut new = ReplayedEvents::default();
+    apply_disclosed(ledger, entry, Vec::new())
+}
+
+/// Like [`apply_committed`], for a ledger without its secrets. `disclosed` has the values that have
+/// come from them in this entry.
+pub fn apply_disclosed(
+    ledger: &mut Ledger,
+    entry: &LogEntry,
+    disclosed: Vec<u8>,
+) -> Result<Option<EventBlock>, SurvivorError> {
+    let mut new = ReplayedEvents { disclosed: disclosed.into(), ..ReplayedEvents::default() };
     apply(ledger, entry, &mut new)?;
     Ok((!new.events.is_empty()).then(|| EventBlock::with_texts(new.events, new.texts)))
 }
@@ -231,9 +242,14 @@ pub(super) fn identity_of(dir: &Path) -> Result<DataDirIdentity, SurvivorError> 
 struct ReplayedEvents {
     events: Vec<EventRecord>,
     texts: TextList,
+    disclosed: VecDeque<u8>,
 }
 
 impl EffectSink for ReplayedEvents {
+    fn on_disclosure(&mut self, value: &mut [u8]) {
+        value.iter_mut().for_each(|byte| *byte = self.disclosed.pop_front().unwrap_or(*byte));
+    }
+
     fn on_answer(&mut self, _: Answer) {}
 
     fn on_available_change(&mut self, _: ProductId, _: i64) {}

@@ -42,7 +42,13 @@ impl<'a> EntryApplier<'_, 'a> {
             let texts = self.entry.later_texts;
             running_entry::set_command(Some(batch.kind_name()));
             commands += self.apply_batch(batch);
+            if !self.log.claims().is_empty() && may_free_units(batch) {
+                self.serve_claims();
+            }
             running_entry::reach_fail_point(self.log.at_ms(), texts);
+        }
+        if self.log.claims().run.is_some() {
+            self.continue_claims();
         }
         while let Some(slot) = self.entry.unfitted_tiers.pop_first() {
             self.holds().fit_tiers(slot);
@@ -89,9 +95,7 @@ impl<'a> EntryApplier<'_, 'a> {
                 it.checkout().extend(item.0.to_native(), item.1.to_native(), texts)
             }),
             Batch::Return(items) => {
-                self.apply_returns(items, ReturnItem::shared, |it, items, texts| {
-                    it.checkout().take_back(items, texts, None)
-                })
+                self.apply_returns(items, ReturnItem::shared, Self::return_order)
             }
             Batch::ReplaceOrder(items) => {
                 self.apply_returns(items, ReplaceItem::shared, |it, items, texts| {
@@ -100,6 +104,10 @@ impl<'a> EntryApplier<'_, 'a> {
             }
 
             // Payments.
+            Batch::Settle(items) if self.log.is_paused() || !self.log.claims().is_empty() => self
+                .apply_with_texts(items, |it, item, texts| {
+                    it.settle_beside_claims(SettleRequest::decode(&read_item(item), texts))
+                }),
             Batch::Settle(items) => self.apply_prefetched(
                 items,
                 |it, items| {
@@ -116,9 +124,7 @@ impl<'a> EntryApplier<'_, 'a> {
                 it.purchases().announce_payment(&read_item(item), texts.keys)
             }),
             Batch::ReturnPurchase(items) => {
-                self.apply_returns(items, PurchaseReturnItem::shared, |it, items, texts| {
-                    it.purchases().return_purchase(items, texts)
-                })
+                self.apply_returns(items, PurchaseReturnItem::shared, Self::return_purchase)
             }
 
             // Products and their stock.
@@ -144,9 +150,13 @@ impl<'a> EntryApplier<'_, 'a> {
             }
             Batch::WriteOff(items) => self
                 .apply_with_texts(items, |it, item, texts| it.warehouse().write_off(item, texts)),
-            Batch::SetCount(items) => self.apply_with_texts(items, |it, item, texts| {
-                it.warehouse().set_count(&read_item(item), texts)
-            }),
+            Batch::SetCount(items) => {
+                let prepared = self.prepare_count();
+                self.apply_with_texts(items, |it, item, texts| {
+                    prepared?;
+                    it.warehouse().set_count(&read_item(item), texts)
+                })
+            }
             Batch::SetStock(items) => self.apply_with_texts(items, |it, item, texts| {
                 it.warehouse().set_stock(&read_item(item), texts)
             }),
@@ -456,4 +466,28 @@ impl<'a> EntryApplier<'_, 'a> {
         texts.extend(all.map(|(texts, _)| texts).take(commands));
         texts
     }
+}
+
+/// Whether a batch can give a claim what it lacks.
+fn may_free_units(batch: &Batch) -> bool {
+    use Batch::{
+        Cancel, CommitDrop, Deliver, PutProduct, PutProductWithHoldAge, RemoveBan, ReplaceOrder,
+        Restock, Return, ReturnPurchase, SetCount, SetStock, TakeOver,
+    };
+    matches!(
+        batch,
+        Return(_)
+            | ReturnPurchase(_)
+            | ReplaceOrder(_)
+            | Cancel(_)
+            | Restock(_)
+            | Deliver(_)
+            | SetCount(_)
+            | SetStock(_)
+            | PutProduct(_)
+            | PutProductWithHoldAge(_)
+            | CommitDrop(_)
+            | RemoveBan(_)
+            | TakeOver(_)
+    )
 }

@@ -15,6 +15,7 @@ use sluice_protocol::ticket::KeySecret;
 use crate::borders::Ledger;
 use crate::rules::planning::fault_of;
 use crate::rules::rooms::{AddedState, LaterRoomRow};
+use crate::state::catalogue::LineKey;
 use crate::state::catalogue::{LedgerSale, NO_ROUND};
 use crate::state::drops::{
     DeliveryTable, DropRows, Drops, EndedNames, LedgerDrop, LedgerRound, leads_of,
@@ -76,14 +77,20 @@ impl FrozenDrops {
     }
 
     /// The secret of each drop, and then the ordering key of each later room.
-    pub(crate) fn secrets_mut(&mut self) -> impl Iterator<Item = &mut KeySecret> {
+    pub(crate) fn secrets_mut(&mut self) -> impl Iterator<Item = (&mut KeySecret, bool)> {
         let own = self.rows.drops.iter_mut().filter_map(|drop| Arc::make_mut(drop).secret.as_mut());
+        let own = own.map(|secret| (secret, false));
         own.chain(self.later_rooms.iter_mut().map(|row| row.room.ordering_key_mut()))
+    }
+
+    /// The key that the drop of a sale derives for its first room.
+    pub(crate) fn line_key_of(&self, sale: u64) -> Option<LineKey> {
+        self.rows.drops.iter().find(|drop| drop.sale == sale)?.line_keys().next()
     }
 
     /// Replaces each secret with its hash. Call it before computing a digest.
     pub(crate) fn hide_secrets(&mut self) {
-        self.secrets_mut().for_each(|secret| secret.0 = commitment(&secret.0).0);
+        self.secrets_mut().for_each(|(secret, _)| secret.0 = commitment(&secret.0).0);
     }
 
     pub(crate) fn remove_secrets(&mut self) {

@@ -108,6 +108,7 @@ impl Ledger {
         let last_unneeded = self.groups.last_unneeded(self.log.sequence());
         lists.retired_totals.len > 0
             || self.lists.has_work()
+            || self.log.claims().run.is_some()
             || self.limits.tallies().unswept() > 0
             || self.book().has_due_folded_orders()
             || self.orders.endings().first_due(self.log.cutoff_ms()).is_some()

@@ -10,23 +10,37 @@
 //! - `lost_change`: repeats one change of the catalogue or the stock
 //! - `lost_order`: gives one order the state that it had there
 //! - `listed_order`: the same for an order from a shop's own list
-//! - `listed_payment`: decides a payment from a provider's list
+//! - `listed_payment`: makes a claim of a payment from a provider's list
+//! - `claims`: the rule that decides them; `claimed_units`: gives one its units, for which
+//!   `rival_holds` give way
+//! - `payment_plan`: shows on a copy what a list would do; `older_list`: a list in format 6
 
+mod claimed_units;
+mod claims;
 mod listed_order;
 mod listed_payment;
 mod lost_change;
 mod lost_order;
+mod older_list;
+mod payment_plan;
+mod rival_holds;
 mod takeover;
 
 use std::sync::Arc;
 
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::payment::{PaymentText, PurchaseReturnItem};
 use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState};
 
 use super::{EntryApplier, Ledger};
-use crate::state::applied_log::{OldNode, UnknownPayments};
-use crate::vocabulary::command::ArchivedCommandBatch as Batch;
-use crate::vocabulary::outcome::{Decision, Outcome, Refusal};
+use crate::rules::orders::RunRefusal;
+use crate::state::applied_log::{ClaimGoal, ClaimStanding, OldNode, UnknownPayments};
+use crate::vocabulary::command::{ArchivedCommandBatch as Batch, texts_of};
+use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
+
+pub use self::payment_plan::{PaymentAnswer, SoldPayment};
 
 impl EntryApplier<'_, '_> {
     /// Whether a product could sell units that a missing paid order has taken.
@@ -44,6 +58,11 @@ impl EntryApplier<'_, '_> {
     #[cold]
     pub(super) fn put_off(&mut self, batch: &Batch) -> Option<u32> {
         let len = match batch {
+            Batch::Settle(_) | Batch::Return(_) | Batch::ReturnPurchase(_)
+                if self.log.rules().decides_claims =>
+            {
+                return None;
+            }
             Batch::Reserve(items) => items.len(),
             Batch::ReserveFor(items) => items.len(),
             Batch::Basket(items) => items.len(),
@@ -107,11 +126,56 @@ impl EntryApplier<'_, '_> {
         Some(len as u32)
     }
 
+    /// In the pause, a catch-up may still bring the sale, so its return must not be refused.
+    pub(super) fn return_order(
+        &mut self,
+        items: &[ReturnItem],
+        texts: &[TextFields<'_>],
+    ) -> Result<Outcome, RunRefusal> {
+        if self.log.is_paused() {
+            ensure(self.checkout().knows_sale(&items[0], texts_of(texts, 0)), Refusal::Restoring)?;
+        }
+        self.checkout().take_back(items, texts, None)
+    }
+
+    /// Like [`Self::return_order`]. After the pause, it ends the claim of the payment that it names.
+    pub(super) fn return_purchase(
+        &mut self,
+        items: &[PurchaseReturnItem],
+        texts: &[TextFields<'_>],
+    ) -> Result<Outcome, RunRefusal> {
+        let result = self.purchases().return_purchase(items, texts);
+        if let Err(RunRefusal::Whole(Refusal::UnknownOrder { .. })) = result {
+            ensure(!self.log.is_paused(), Refusal::Restoring)?;
+            let id = texts_of(texts, 0).note;
+            self.give_claim_back(PaymentText { reference: items[0].reference, id })?;
+        }
+        result
+    }
+
+    /// A count says what is left after the sales of the lost cluster, so these must come first.
+    pub(super) fn prepare_count(&mut self) -> Result<(), Refusal> {
+        if !self.log.is_paused() {
+            return Ok(());
+        }
+        let claims = self.log.claims();
+        let is_new = |standing| standing == ClaimStanding::Listed;
+        if claims.run.is_none()
+            && claims.iter().any(|it| it.state().has_money() && is_new(it.standing))
+        {
+            self.decide_claims(ClaimGoal::Count);
+        }
+        ensure(self.log.claims().run.is_none(), Refusal::EntryExhausted)
+    }
+
     pub(super) fn resume(&mut self, item: &ResumeItem) -> Decision {
         if item.has_payments() && self.log.rules().lists_payments {
             self.log.note_payments();
         }
         if !self.log.is_paused() {
+            if item.is_caught_up() && !self.log.claims().is_empty() {
+                self.decide_claims(ClaimGoal::List);
+            }
             return Ok(Outcome::Stored { has_changed: false });
         }
         if item.is_caught_up() {
@@ -121,23 +185,28 @@ impl EntryApplier<'_, '_> {
         } else if !item.accepts_risk() && self.lacks_counts() {
             return Err(Refusal::CountsMissing);
         } else {
-            if self.log.rules().repeats_payments {
-                self.log.note_completeness(item.accepts_risk());
-            }
-            self.log.end_pause();
-            // The takeover can have given holds to users who were banned already.
-            if self.log.rules().resume_sweeps_bans && self.limits.bans().rows().len() > 0 {
-                self.limits.restart_ban_sweep();
-            }
-            self.planning().resume_drops();
-            self.reception().expect_lost_places();
-            if self.log.rules().lists_payments {
-                self.purchases().announce_lost_offers();
-            }
-            self.log.end_grace_in(item.grace_ms());
-            self.deadlines.products_with_holds().for_each(|it| self.stock.mark_changed(it));
+            let grace_ms = item.grace_ms();
+            self.decide_claims(ClaimGoal::Resume { grace_ms, accepts_risk: item.accepts_risk() });
         }
         Ok(Outcome::Stored { has_changed: true })
+    }
+
+    fn end_pause(&mut self, grace_ms: u32, accepts_risk: bool) {
+        if self.log.rules().repeats_payments {
+            self.log.note_completeness(accepts_risk);
+        }
+        self.log.end_pause();
+        // The takeover can have given holds to users who were banned already.
+        if self.log.rules().resume_sweeps_bans && self.limits.bans().rows().len() > 0 {
+            self.limits.restart_ban_sweep();
+        }
+        self.planning().resume_drops();
+        self.reception().expect_lost_places();
+        if self.log.rules().lists_payments {
+            self.purchases().announce_lost_offers();
+        }
+        self.log.end_grace_in(grace_ms);
+        self.deadlines.products_with_holds().for_each(|it| self.stock.mark_changed(it));
     }
 }
 

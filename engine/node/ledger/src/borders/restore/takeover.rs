@@ -61,6 +61,10 @@ impl EffectSink for WithoutEvents<'_> {
     fn on_ban_change(&mut self, user: UserId) {
         self.0.on_ban_change(user);
     }
+
+    fn on_disclosure(&mut self, value: &mut [u8]) {
+        self.0.on_disclosure(value);
+    }
 }
 
 impl<'a> EntryApplier<'_, 'a> {
@@ -108,7 +112,11 @@ impl<'a> EntryApplier<'_, 'a> {
     fn decide_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'_>]) {
         let mut start = 0;
         for run in items.chunk_by(TakeOverItem::is_followed_by) {
-            let answer = self.decide_listed(run, &texts_of(texts, start)).to_answer(self.log.at());
+            let decision = match self.log.rules().decides_claims {
+                true => self.enter_listed(run, &texts_of(texts, start)),
+                false => self.decide_listed(run, &texts_of(texts, start)),
+            };
+            let answer = decision.to_answer(self.log.at());
             self.planning().remove_due_rounds();
             run.iter().for_each(|_| self.entry.effects.on_answer(answer));
             start += run.len();

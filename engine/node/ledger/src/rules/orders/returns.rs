@@ -44,6 +44,12 @@ impl Checkout<'_, '_> {
         self.take_back_at_once(items, texts, reference)
     }
 
+    /// Whether the order of a return is certainly sold.
+    pub(crate) fn knows_sale(&self, item: &ReturnItem, texts: TextFields<'_>) -> bool {
+        let mut orders = self.find_sold_orders(item, texts).into_iter();
+        orders.any(|order| !matches!(order.evidence, Evidence::Unpaid | Evidence::Forgotten))
+    }
+
     /// For a return that must not wait for the next entry, because it completes another one.
     pub(crate) fn take_back_at_once(
         &mut self,

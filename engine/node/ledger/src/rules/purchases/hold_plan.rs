@@ -36,6 +36,9 @@ pub(super) fn plan_hold<'a>(
     if let Some(sold) = purchase.sale() {
         return unchanged(book.orders.too_late(sold));
     }
+    if book.log.claims().keep(cart.row.key) {
+        return unchanged(Refusal::HoldConfirmed { sequence: 0 });
+    }
     let is_row_current = match compare_stamp(request, purchase) {
         Err(outdated) => return unchanged(outdated),
         Ok(Some(is_repeat)) => is_repeat,

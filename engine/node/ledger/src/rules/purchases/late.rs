@@ -101,7 +101,7 @@ impl Purchases<'_, '_> {
         result
     }
 
-    fn check_ended_hold(&self, head: u32, is_anew: bool) -> Result<(), RefundCause> {
+    pub(crate) fn check_ended_hold(&self, head: u32, is_anew: bool) -> Result<(), RefundCause> {
         let limits = self.limit_check();
         let order = self.orders.order(head);
         ensure(

@@ -67,8 +67,9 @@ impl Purchases<'_, '_> {
     fn draw_if_due(&mut self, id: u64) {
         let state = &self.lists.list(id).state;
         if state.drawn_key.is_none()
-            && let Ok(key) = self.market().check_draw(state)
+            && let Ok(mut key) = self.market().check_draw(state)
         {
+            self.entry.effects.on_disclosure(&mut key);
             self.lists.draw(id, key, self.log.now_ms());
         }
     }

@@ -12,6 +12,7 @@
 //!   count has left without units
 //! - `listed`: a payment from a provider's list, after a restore; `lost_hold`: takes its goods
 //!   again; `lost_offers`: the offers whose events a restore has lost
+//! - `older_list`: such a payment in an entry of format 6
 
 mod foresight;
 mod hold;
@@ -24,6 +25,7 @@ mod lost_hold;
 mod lost_offers;
 mod notice;
 mod offer_time;
+mod older_list;
 mod recalled_offers;
 mod returns;
 mod settle;
@@ -46,7 +48,8 @@ pub(crate) use self::foresight::{ForeseenHold, foresee_hold};
 pub(crate) use self::hold::demanding_cart;
 pub(crate) use self::hold_plan::{HoldPlan, HoldStep, plan_items};
 pub(crate) use self::hold_request::HoldRequest;
-pub(crate) use self::listed::{ListedPayment, ListedStep};
+pub(crate) use self::listed::ListedPayment;
+pub(crate) use self::older_list::ListedStep;
 pub(crate) use self::settle::{NoSale, SettleRequest};
 pub(crate) use self::stamps::compare_stamp;
 pub(crate) use self::tags::check_tag;

@@ -23,11 +23,11 @@ use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
 #[derive(Clone, Copy)]
 pub(crate) struct SettleRequest<'a> {
     /// The reference that was paid, and the provider's id of the payment.
-    pub(super) payment: PaymentText<'a>,
+    pub(crate) payment: PaymentText<'a>,
     /// Keys that are known only at the payment, such as that of a card.
     pub(super) keys: &'a [BuyerKey],
     /// Whether the ledger shall decide even if an earlier answer may be lost.
-    pub(super) is_anew: bool,
+    pub(crate) is_anew: bool,
 }
 
 impl<'a> SettleRequest<'a> {
@@ -140,9 +140,7 @@ impl Purchases<'_, '_> {
         cart: &FoundCart<'_>,
     ) -> Decision {
         let refund = self.refund(payment, cause, goods)?;
-        if let Some(hold) = Purchase::of(&self.book(), cart).hold_of(payment.reference) {
-            self.renew_reference(hold);
-        }
+        self.renew_reference(payment.reference, cart);
         Ok(refund)
     }
 
@@ -165,7 +163,7 @@ impl Purchases<'_, '_> {
 
     /// Sells a hold whose keys need no check. Returns its head.
     #[inline]
-    pub(super) fn sell_to(&mut self, payment: PaymentText<'_>, head: u32) -> Result<u32, NoSale> {
+    pub(crate) fn sell_to(&mut self, payment: PaymentText<'_>, head: u32) -> Result<u32, NoSale> {
         if self.holds().lacks_counted_units(head) {
             self.holds().cancel_hold(head, REASON_SHORTFALL);
             return Err(RefundCause::Cancelled.into());
@@ -201,9 +199,11 @@ impl Purchases<'_, '_> {
         Ok(outcome)
     }
 
-    /// A provider would answer the old reference with the refunded payment. So the hold gets its
-    /// next version, or ends if it cannot have one.
-    pub(super) fn renew_reference(&mut self, head: u32) {
+    /// A provider would answer the old reference with the refunded payment. So a hold with this
+    /// reference gets its next version, or ends if it cannot have one.
+    pub(super) fn renew_reference(&mut self, reference: Reference, cart: &FoundCart<'_>) {
+        let head = Purchase::of(&self.book(), cart).hold_of(reference);
+        let Some(head) = head.filter(|_| !self.log.claims().keep(cart.row.key)) else { return };
         let hold = *self.orders.get(head);
         let name = self.orders.texts().get(head).user.to_vec();
         if hold.has_state(Held) && self.checkout().give_hold(head, hold.user, &name).is_err() {

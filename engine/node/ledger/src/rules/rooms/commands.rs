@@ -18,6 +18,7 @@ use super::room::{LedgerRoom, check_room_settings};
 use super::{Reception, RoomCheck};
 use crate::rules::journal::TextSource;
 use crate::state::catalogue::{LedgerSale, LineKey};
+use crate::state::early_list::EarlyList;
 use crate::vocabulary::command::{BindCommand, ClaimCommand};
 use crate::vocabulary::effect::{LedgerChange, LineVisit};
 use crate::vocabulary::fault::mutant;
@@ -110,7 +111,9 @@ impl Reception<'_, '_> {
             return Ok(Outcome::JoinedLine { line_id, number, is_late: true });
         }
         room.state.tiers[index].early_joins += 1;
-        room.state.early_list.push(user, self.log.sequence() + 1, &key.secret.0);
+        let mut hash = EarlyList::hash(user, &key.secret.0);
+        self.entry.effects.on_disclosure(&mut hash);
+        room.state.early_list.push(user, self.log.sequence() + 1, hash);
         let number = room.state.early_list.len;
         let change = LedgerChange::Joined { line_id };
         self.journal().emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command(texts));

@@ -333,7 +333,11 @@ impl Reception<'_, '_> {
         change: impl FnOnce(&mut LedgerRoom, &RoomCheck<'_>) -> T,
     ) -> T {
         let mut room = self.rooms.take(sale).expect("the sale has a room");
+        let was_drawn = room.state.is_drawn;
         let result = change(&mut room, &self.room_check());
+        if room.state.is_drawn && !was_drawn {
+            self.entry.effects.on_disclosure(&mut room.state.ordering_key.0);
+        }
         self.rooms.put(room);
         result
     }

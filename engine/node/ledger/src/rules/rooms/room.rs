@@ -168,8 +168,9 @@ pub(crate) struct RoomRow {
 }
 
 impl RoomRow {
-    pub(crate) fn ordering_key_mut(&mut self) -> &mut KeySecret {
-        &mut self.state.ordering_key
+    /// The ordering key, and whether the draw has made it public.
+    pub(crate) fn ordering_key_mut(&mut self) -> (&mut KeySecret, bool) {
+        (&mut self.state.ordering_key, self.state.is_drawn)
     }
 
     /// Replaces the ordering key with its public hash. Call it before computing a digest.

@@ -3,7 +3,9 @@
 //! - `grace`: the time after an outage in which no hold expires
 //! - `restore_state`: what the ledger stores about its restores; `pause` changes it
 //! - `unknown_payments`: the payments that staff must decide
+//! - `claims`: the payments of a provider's list that have no answer yet
 
+mod claims;
 mod grace;
 mod pause;
 mod restore_state;
@@ -18,8 +20,10 @@ use crate::vocabulary::fault::mutant;
 use crate::vocabulary::formats::{Formats, Rules};
 use crate::vocabulary::settings::LedgerSettings;
 
+pub(crate) use self::claims::{ClaimGoal, ClaimKey, ClaimPass, ClaimRun};
 pub(crate) use self::grace::GracePeriod;
 pub(crate) use self::restore_state::RestoreState;
+pub use claims::{ClaimStanding, PaymentClaim};
 pub use restore_state::OldNode;
 pub use unknown_payments::{UNKNOWN_PAYMENTS_MAX, UnknownPayment, UnknownPayments};
 

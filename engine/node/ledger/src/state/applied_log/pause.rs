@@ -76,6 +76,7 @@ impl AppliedLog {
         self.restore.previous = previous.0;
         self.restore.skipped.push((self.sequence + 1, resume_after));
         self.restore.is_paused = true;
+        self.claims_mut().run = None;
         self.sequence = resume_after;
         self.now_ms = now_ms.max(self.now_ms + 1);
     }

@@ -11,6 +11,7 @@ use rkyv::{Archive, Deserialize, Serialize, rancor};
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::restore::RestoreStatus;
 
+use super::claims::{ClaimRun, PaymentClaim, PaymentClaims};
 use super::unknown_payments::{UnknownPayment, UnknownPayments};
 use crate::vocabulary::image_parts::ImageError;
 
@@ -28,6 +29,9 @@ const WITH_COMPLETE: [u8; 8] = [0xfd; 8];
 /// The start of an appendix of format 6, which has [`RestoreSources`], the unknown payments, and
 /// one of the others.
 const WITH_SOURCES: [u8; 8] = [0xfc; 8];
+
+/// The start of an appendix of format 7, which has the claims, their run, and one of the others.
+const WITH_CLAIMS: [u8; 8] = [0xfb; 8];
 
 /// [`RestoreStatus`] explains most fields. The default is a ledger that was never restored.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
@@ -61,6 +65,8 @@ pub(crate) struct RestoreState {
     /// A ledger that was never restored can have some too.
     #[rkyv(with = Skip)]
     pub(crate) unknown: Arc<UnknownPayments>,
+    #[rkyv(with = Skip)]
+    pub(crate) claims: Arc<PaymentClaims>,
 }
 
 /// What restores have had besides their backups and the orders of a catch-up.
@@ -158,13 +164,25 @@ impl RestoreState {
             return status;
         }
         let has_payments = self.sources.with_payments.contains(&self.gap_end());
-        status
-            .with_catalogue(self.catalogue.was_recorded, self.catalogue.is_complete)
-            .with_sources(self.sources.has_log, has_payments)
+        status.with_catalogue(self.catalogue.was_recorded, self.catalogue.is_complete).with_sources(
+            self.sources.has_log,
+            has_payments,
+            self.claims.run.is_some(),
+        )
     }
 
     /// A state that format 2 can have gets the bytes of this format.
     pub(crate) fn to_appendix(&self) -> Vec<u8> {
+        if self.claims.is_empty() && self.claims.run.is_none() {
+            return self.to_appendix_without_claims();
+        }
+        let rows: Vec<PaymentClaim> = self.claims.iter().cloned().collect();
+        let parts = (rows, self.claims.run.clone(), self.to_appendix_without_claims());
+        let archive = rkyv::to_bytes::<rancor::Failure>(&parts).expect("memory has space");
+        [&WITH_CLAIMS[..], &archive].concat()
+    }
+
+    fn to_appendix_without_claims(&self) -> Vec<u8> {
         let unknown: Vec<UnknownPayment> = self.unknown.rows().cloned().collect();
         if self.sources == RestoreSources::default() && unknown.is_empty() {
             return self.to_appendix_without_sources();
@@ -199,6 +217,16 @@ impl RestoreState {
 
     /// `sequence` is that of the image.
     pub(crate) fn from_appendix(bytes: &[u8], sequence: u64) -> Result<Self, ImageError> {
+        let Some(archive) = bytes.strip_prefix(&WITH_CLAIMS) else {
+            return Self::from_appendix_without_claims(bytes, sequence);
+        };
+        let (rows, run, older): (Vec<PaymentClaim>, Option<ClaimRun>, Vec<u8>) =
+            rkyv::from_bytes::<_, rancor::Failure>(archive).map_err(|_| INVALID)?;
+        let claims = Arc::new(PaymentClaims::load(rows, run).ok_or(INVALID)?);
+        Ok(Self { claims, ..Self::from_appendix_without_claims(&older, sequence)? })
+    }
+
+    fn from_appendix_without_claims(bytes: &[u8], sequence: u64) -> Result<Self, ImageError> {
         let Some(archive) = bytes.strip_prefix(&WITH_SOURCES) else {
             return Self::from_appendix_without_sources(bytes, sequence);
         };

@@ -8,6 +8,7 @@ use sluice_protocol::payment::{PaymentText, Reference, UnknownCause, is_payment_
 use zerocopy::transmute;
 
 use super::AppliedLog;
+use super::claims::key_of;
 
 /// The list takes no further payments. Each image copies it on the replica thread.
 pub const UNKNOWN_PAYMENTS_MAX: usize = 4096;
@@ -64,6 +65,10 @@ impl UnknownPayments {
         if self.0.is_empty() { None } else { self.0.get(&key_of(payment)) }
     }
 
+    pub(crate) fn has_dismissed(&self, payment: PaymentText<'_>) -> bool {
+        self.find(payment).is_some_and(|row| row.is_dismissed)
+    }
+
     /// `None` if no ledger can have had these rows.
     pub(super) fn load(rows: Vec<UnknownPayment>) -> Option<Self> {
         let is_valid = |row: &UnknownPayment| {
@@ -115,14 +120,14 @@ impl AppliedLog {
         is_open
     }
 
+    /// Call it when a payment has got its answer.
     #[inline]
     pub(crate) fn remove_unknown(&mut self, payment: PaymentText<'_>) {
+        if self.claims().find(payment).is_some() {
+            self.claims_mut().remove(payment);
+        }
         if self.restore.unknown.find(payment).is_some() {
             Arc::make_mut(&mut self.restore.unknown).0.remove(&key_of(payment));
         }
     }
-}
-
-fn key_of(payment: PaymentText<'_>) -> (u128, Vec<u8>) {
-    (payment.reference.cart().0, payment.id.to_vec())
 }

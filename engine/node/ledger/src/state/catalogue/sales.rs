@@ -124,13 +124,6 @@ impl LedgerSale {
         }
     }
 
-    /// The secrets that no event has. The keys of all draws of a drop follow from one of them.
-    pub fn root_secrets(&self) -> impl Iterator<Item = KeySecret> {
-        let of_drop = self.marks.as_ref().and_then(|marks| marks.door_secret);
-        let of_room = self.line_key.map(|key| of_drop.map_or(key.secret, |(secret, _)| secret));
-        self.keys.iter().map(|key| key.secret).chain(of_room)
-    }
-
     /// The id of its present line.
     pub fn line_id(&self) -> Option<u64> {
         self.line_key.map(|key| key.line_id)

@@ -14,6 +14,7 @@ use crate::containers::{
     ChunkedTable, HashKey, HashMemo, HashSlot, NO_ROW, ShardedTable, TableReader, TextTable,
     id_words, position_hash, prefetch_all,
 };
+use crate::state::early_list::EarlyList;
 
 pub(super) const CARTS_PER_CHUNK: usize = 1024;
 
@@ -346,7 +347,8 @@ impl WaitLists {
             None => ListStep::Entered,
         };
         if step == ListStep::EnteredRaffle {
-            list.raffle.push(UserId(cart.user), cart.sequence, &NO_SECRET);
+            let user = UserId(cart.user);
+            list.raffle.push(user, cart.sequence, EarlyList::hash(user, &NO_SECRET));
         } else if let Some(before) = before.filter(|_| list.drawn_key.is_none()) {
             cart.position = before.position;
         } else {

@@ -12,6 +12,9 @@ impl CommandBatch {
             Self::ReturnPurchase(items) if items.iter().any(|it| it.names_payment()) => {
                 Formats::SAFE_DEFAULTS_FROM
             }
+            Self::TakeOver(items) if items.iter().any(|it| it.is_payment()) => {
+                Formats::SAFE_DEFAULTS_FROM
+            }
             Self::StageDrop(parts) => {
                 let formats = parts.iter().map(|part| part.format_min().unwrap_or(u8::MAX));
                 formats.fold(oldest, u8::max)

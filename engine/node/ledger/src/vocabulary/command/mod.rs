@@ -14,7 +14,8 @@
 //! Deliberately not here: the effects of the commands, and the commands for consumer groups
 //! (`group_command`), for sales (`access_command`) and for lines (`line_command`). `batch_lists`
 //! measures and joins batches, and `format_min` says which format each needs. [`log_entry`] is
-//! the entry around a payload, and `wire_bytes` stores items of the protocol in it.
+//! the entry around a payload, and `wire_bytes` stores items of the protocol in it. `stand_ins`
+//! takes its secrets out.
 
 mod access_command;
 mod basket_command;
@@ -25,6 +26,7 @@ mod format_min;
 mod group_command;
 mod line_command;
 pub mod log_entry;
+mod stand_ins;
 mod wire_bytes;
 
 use rkyv::with::{Map, Skip};
@@ -52,6 +54,7 @@ pub(crate) use self::basket_command::{NamedItem, named_items, named_portions, te
 pub(crate) use self::cart_command::CartPlace;
 pub(crate) use self::fields::check_ids;
 pub(crate) use self::group_command::{ArchivedAckCommand, ArchivedNakCommand};
+pub(crate) use self::stand_ins::stand_in;
 pub(crate) use self::wire_bytes::WireBytes;
 pub(crate) use self::wire_bytes::{native, read_item};
 pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
@@ -69,6 +72,7 @@ pub use line_command::{
     ArchivedBindCommand, ArchivedClaimCommand, ArchivedLineCommand, ArchivedMovePlaceCommand,
     ArchivedWishCommand, BindCommand, ClaimCommand, LineCommand, MovePlaceCommand, WishCommand,
 };
+pub use stand_ins::without_secrets;
 
 /// The newest format that this build reads.
 pub const FORMAT: u8 = Formats::NEWEST.entries;

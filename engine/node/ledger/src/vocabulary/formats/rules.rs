@@ -157,6 +157,9 @@ rules! {
     /// The event of a forgetting has a mark, with which it reaches each group that gets names. The
     /// ledger notes enough forgettings to hide their customers in all stored events.
     hides_forgotten: 7,
+    /// The payments of a provider's list are claims, which one rule decides together. Returns and
+    /// the decisions of staff work in the pause.
+    decides_claims: 7,
 }
 
 impl Rules {

@@ -140,6 +140,14 @@ impl ObservedLedger {
         Self { ledger, events: Vec::new(), model_check: None, effect_check, ..*self }
     }
 
+    /// Another ledger with the same state. It is not compared with the model.
+    pub(crate) fn copy(&mut self) -> Self {
+        let mut ledger = load(&sections(&mut self.ledger), self.seed).unwrap();
+        ledger.set_lookup_index(true);
+        let effect_check = self.effect_check.clone();
+        Self { ledger, events: Vec::new(), model_check: None, effect_check, ..*self }
+    }
+
     /// Applies the next entry, which executes `batches`, and runs all checks.
     pub(crate) fn apply_bytes(
         &mut self,

@@ -117,10 +117,15 @@ impl ServiceStats {
                 "gets no log from the nodes, so a restore would lack the last sales. Its own log \
                  has the error.",
             ),
-            ServiceSymptom::NoLog => self.add_hint(
+            ServiceSymptom::NoLog => self.add_problem(
                 code,
-                "stores events in place of the log. Upgrade the nodes, and give each a \
-                 backup.key_file.",
+                "cannot restore the newest sales until it has a new backup with its log. Its own \
+                 log has the cause.",
+            ),
+            ServiceSymptom::KeysDiffer => self.add_problem(
+                code,
+                "has found nodes with different backup keys. Give all the same, and keep the old \
+                 key until then.",
             ),
             ServiceSymptom::CertificatePrivate => self.add_hint(
                 code,

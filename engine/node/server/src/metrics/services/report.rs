@@ -77,12 +77,14 @@ pub enum ServiceSymptom {
     BackupOld = 1 << 8,
     /// A backup gets no entries from any node.
     LogStalls = 1 << 9,
-    /// A backup stores events, because no node sends its log.
+    /// The newest entries of a backup belong to no backup file, or it stores none.
     NoLog = 1 << 10,
     /// The cluster's own authority has issued the certificate of a door.
     CertificatePrivate = 1 << 11,
     /// The certificate of a door has more than a quarter of its life left. It is no finding.
     CertificateFresh = 1 << 12,
+    /// A node has another key than the one that a restore needs.
+    KeysDiffer = 1 << 13,
 }
 
 /// What stays the same when a service restarts.

@@ -2,22 +2,28 @@
 //! items with each payment, so the list needs no ids of orders.
 //!
 //! A ledger takes the list for complete, so no row is skipped unless it has no reference.
+//!
+//! - `names`: the cart and the user, exactly as the shop has sent them
+//! - `time`: the span in which a written time lies
+
+mod names;
+mod time;
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::io::Read;
 
-use sluice_input::{TextEncoding, is_missing_value, quote, read_flag};
-use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
+use sluice_input::{is_missing_value, quote, read_flag};
+use sluice_protocol::cart::split_cart_order_id;
 use sluice_protocol::limits::{BASKET_LINES_MAX, PAYMENT_ID_MAX, QUANTITY_MAX};
 use sluice_protocol::payment::{Reference, is_payment_id};
 use sluice_protocol::restore::payments::PaymentState;
 use sluice_protocol::{ProductKey, UserKey};
 
-use super::payments::resembles_reference;
-use super::{OrderFileError, read_name, read_text, time};
+use self::names::WrittenNames;
 use crate::delimited::{DelimitedRows, DelimitedText};
 use crate::layout::HEADER_ROWS_MAX;
+use crate::stock::FILE_BYTES_MAX;
 use crate::table::{TableRow, TableRows, quote_all};
 use crate::value::{parse_product, read_key};
 use crate::words::{fold_name, is_among};
@@ -68,6 +74,21 @@ pub struct ProviderPayment {
     pub goods: Option<(UserKey, Vec<(ProductKey, u32)>)>,
 }
 
+/// Why a file was refused. Each cause names the way out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PaymentFileError {
+    /// The cause concerns the whole file.
+    File(String),
+    /// The number and the cause of each row that is unclear.
+    Rows(Vec<(u32, String)>),
+}
+
+impl From<String> for PaymentFileError {
+    fn from(cause: String) -> Self {
+        Self::File(cause)
+    }
+}
+
 struct ProviderColumns {
     payment: usize,
     reference: usize,
@@ -85,20 +106,22 @@ struct ProviderColumns {
 ///
 /// # Errors
 /// The input cannot be read, is too large, has no header, or has unclear rows.
-pub fn read_provider_list(
-    input: &mut dyn Read,
-    encoding: Option<TextEncoding>,
-) -> Result<ProviderList, OrderFileError> {
-    let text = read_text(input, encoding)?;
+pub fn read_provider_list(input: &mut dyn Read) -> Result<ProviderList, PaymentFileError> {
+    let mut bytes = Vec::new();
+    input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    crate::check_size(bytes.len() as u64)?;
+    let text = DelimitedText::new(bytes, None).map_err(|error| error.to_string())?;
     let (columns, mut rows) = find_columns(&text)?;
+    rows.keep_blanks();
     let mut list = ProviderList::default();
     let mut places = HashMap::new();
     let mut faults = Vec::new();
-    while let Some(row) = rows.next_row()? {
-        if columns.is_no_data(&row) {
+    while let Some(mut row) = rows.next_row()? {
+        let names = WrittenNames::take(&mut row, &columns);
+        if row.cells.is_empty() || columns.is_no_data(&row) {
             continue;
         }
-        let added = columns.read(&row).and_then(|payment| match payment {
+        let added = columns.read(&row, &names).and_then(|payment| match payment {
             Some(payment) => list.add(payment, &mut places),
             None => {
                 list.other_rows += 1;
@@ -108,7 +131,7 @@ pub fn read_provider_list(
         faults.extend(added.err().map(|cause| (row.number, cause)));
     }
     if !faults.is_empty() {
-        return Err(OrderFileError::Rows(faults));
+        return Err(PaymentFileError::Rows(faults));
     }
     if list.payments.is_empty() && list.other_rows > 0 {
         let cause = "no row has a reference of Sluice: export the column with the references";
@@ -180,7 +203,11 @@ impl ProviderColumns {
     }
 
     /// `None` if the row has no reference.
-    fn read(&self, row: &TableRow<'_>) -> Result<Option<ProviderPayment>, String> {
+    fn read(
+        &self,
+        row: &TableRow<'_>,
+        names: &WrittenNames<'_>,
+    ) -> Result<Option<ProviderPayment>, String> {
         if row.cells.last().is_some_and(|(column, _)| *column >= self.headers.len()) {
             return Err("the row has more cells than the header has names: put quotes around a \
                 value with a separator"
@@ -199,8 +226,9 @@ impl ProviderColumns {
         if !is_payment_id(id.as_bytes()) || is_missing_value(&id) {
             return Err(format!("the id of a payment has 1 to {PAYMENT_ID_MAX} bytes: correct it"));
         }
-        let cart = self.read_cart(row, reference)?;
-        let goods = self.read_goods(row)?.filter(|_| !cart.is_empty());
+        row.value_of(self.cart).and(row.value_of(self.user))?;
+        let cart = names.cart(reference)?;
+        let goods = self.read_goods(row, names)?.filter(|_| !cart.is_empty());
         let state = self.read_state(row)?;
         let time_ms = self.read_time(row)?;
         Ok(Some(ProviderPayment {
@@ -245,21 +273,16 @@ impl ProviderColumns {
             .ok_or_else(|| format!("{} is no time: write one like 2027-01-15T19:04Z", quote(cell)))
     }
 
-    fn read_cart(&self, row: &TableRow<'_>, reference: Reference) -> Result<String, String> {
-        let (cart, _) = read_key(row.value_of(self.cart)?)?;
-        if !cart.is_empty() && cart_order_id(&cart, 1).id() != reference.cart() {
-            return Err(format!(
-                "the reference is not from the cart {}: correct one",
-                quote(&cart)
-            ));
-        }
-        Ok(cart.into())
-    }
-
-    fn read_goods(&self, row: &TableRow<'_>) -> Result<Option<(UserKey, OrderedUnits)>, String> {
+    fn read_goods(
+        &self,
+        row: &TableRow<'_>,
+        names: &WrittenNames<'_>,
+    ) -> Result<Option<(UserKey, OrderedUnits)>, String> {
         let cell = row.value_of(self.items)?;
-        let Some(user) = self.user.filter(|_| !cell.is_empty()) else { return Ok(None) };
-        let user = read_name(row, user)?.ok_or("the user is missing")?;
+        if self.user.is_none() || cell.is_empty() {
+            return Ok(None);
+        }
+        let user = names.user()?;
         let units: BTreeMap<String, u32> = serde_json::from_str(cell).unwrap_or_default();
         let are_valid = units.values().all(|units| (1..=QUANTITY_MAX).contains(units));
         if !(1..=BASKET_LINES_MAX).contains(&units.len()) || !are_valid {
@@ -271,6 +294,12 @@ impl ProviderColumns {
 }
 
 type OrderedUnits = Vec<(ProductKey, u32)>;
+
+fn resembles_reference(cell: &str) -> bool {
+    read_key(cell).is_ok_and(|(text, _)| {
+        text.len() == Reference::TEXT_LEN && text.starts_with(['r', 'R']) && !text.contains(' ')
+    })
+}
 
 /// Returns the first header with any separator, and the rows after it.
 fn find_columns(text: &DelimitedText) -> Result<(ProviderColumns, DelimitedRows<'_>), String> {
