@@ -97,7 +97,12 @@ impl<'a> DisasterDrill<'a> {
     }
 
     pub fn catch_up(&self) -> Value {
-        self.ok(&format!("reconcile --catch-up {}", self.store.flags().join(" ")))
+        let (exit, report) = self
+            .node
+            .run_command(&format!("reconcile --catch-up {}", self.store.flags().join(" ")));
+        let expected = (i32::from(report["all_findings"] != 0), "caught_up");
+        assert_eq!((exit, report["outcome"].as_str().unwrap_or_default()), expected, "{report}");
+        report
     }
 
     /// Each of these users tries to buy a phone. Returns the number of those who get one.

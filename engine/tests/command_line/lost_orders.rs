@@ -178,8 +178,7 @@ fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
     let file = drill.path("drop.toml");
     let terms = "drop = 'caps'\nproducts.CAP.stock = 1\nwaiting_list.answer_time = '1h'";
     std::fs::write(&file, terms).unwrap();
-    let apply = format!("apply {} --accept offers", file.display());
-    drill.ok(&format!("{apply}; drop start caps"));
+    drill.ok(&format!("apply {} --accept offers; drop start caps", file.display()));
     let enter = |name: &str| format!("cart hold {name} CAP --user {name} --enter");
     drill.ok(&["ann", "bob", "cy", "dee"].map(enter).join(";"));
     drill.back_up();
@@ -196,8 +195,7 @@ fn a_cart_that_has_had_its_offer_gets_no_second_one(store: &OrderStore) {
         drill.destroy_and_restore();
         let report = drill.ok(&format!("reconcile --catch-up {record}"));
         assert!(report["ended_waits"] == 2 && report["catalogue_changes"] == 0, "{report}");
-        assert_eq!(report["findings"][0]["finding"], "needs_apply", "{report}");
-        drill.ok(&format!("{apply}; resume --accept-risk; cancel cy#1"));
+        drill.ok("resume --accept-risk; cancel cy#1");
         assert_eq!(drill.ok("show dee#1")["state"], "held", "{record}");
         assert_eq!(drill.ok(&enter("fay"))["ahead"], 0, "the later entry is lost");
     }

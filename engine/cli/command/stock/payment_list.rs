@@ -2,7 +2,7 @@
 //!
 //! Deliberately not here: what the list would do (`payment_plan`).
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
@@ -60,37 +60,45 @@ impl PaymentList {
         })
     }
 
-    /// Refuses a list that contradicts the known sales. Returns the payment of the last sale if the
-    /// list lacks it, so that an empty or an old list never counts as complete.
-    pub(crate) fn check(&self, ledger: &Ledger) -> Result<Option<String>, CommandError> {
-        let by_id: HashMap<_, _> =
-            self.0.payments.iter().map(|it| (it.id.as_bytes(), it)).collect();
-        let mut listed = 0;
-        let mut unlisted = HashMap::new();
-        let mut last = None;
-        for sold in ledger.sold_payments() {
-            let row = by_id.get(sold.payment.id);
-            match row {
-                Some(row) if row.reference != sold.payment.reference => return Err(misplaced(row)),
-                Some(_) => listed += 1,
-                None => drop(unlisted.insert(sold.payment.reference, sold.payment.id)),
+    /// Refuses a list that contradicts the known sales.
+    pub(crate) fn check(&self, ledger: &Ledger) -> Result<(), CommandError> {
+        let mut agreeing = Vec::new();
+        let mut unsold = HashMap::new();
+        let mut others = Vec::new();
+        for row in &self.0.payments {
+            match ledger.payment_of_cart(row.reference) {
+                Some(id) if id == row.id.as_bytes() => agreeing.push(id),
+                sold => {
+                    unsold.insert(row.id.as_bytes(), row);
+                    others.extend(sold.filter(|_| row.state.is_live()).map(|id| (row, id)));
+                }
             }
-            last = last.max(sold.sold_ms.map(|time_ms| (time_ms, row.is_none(), sold.payment.id)));
         }
-        let live = self.0.payments.iter().filter(|it| it.state.is_live());
-        let others: Vec<_> =
-            live.filter_map(|it| Some((it, *unlisted.get(&it.reference)?))).collect();
+        let misplaced_row = ledger.sold_payments().into_iter().find_map(|sold| {
+            let row = unsold.get(sold.id)?;
+            (row.reference.cart() != sold.reference.cart()).then_some(row)
+        });
+        if let Some(row) = misplaced_row {
+            return Err(misplaced(row));
+        }
         // A few buyers can have paid twice, and once with another provider.
-        if let Some((row, known)) = others.first().filter(|_| others.len() > listed) {
-            return Err(other_ids(row, known));
+        if others.len() > agreeing.len() {
+            let listed: HashSet<_> = agreeing.iter().collect();
+            others.retain(|(_, id)| !listed.contains(id));
         }
-        let missing_from_ms = ledger.restore_status().map_or(0, |status| status.missing_from_ms());
-        Ok(match last {
-            Some((time_ms, true, id)) if time_ms + LAST_SALE_AGE_MS > missing_from_ms => {
-                Some(String::from_utf8_lossy(id).into_owned())
-            }
-            _ => None,
-        })
+        match others.first().filter(|_| others.len() > agreeing.len()) {
+            Some((row, known)) => Err(other_ids(row, known)),
+            None => Ok(()),
+        }
+    }
+
+    /// The payment of the last sale, if the list lacks it. So an empty or an old list never counts
+    /// as complete.
+    pub(super) fn find_unlisted(&self, ledger: &Ledger) -> Option<String> {
+        let (last, sold_ms) = ledger.last_sale()?;
+        let is_recent = sold_ms + LAST_SALE_AGE_MS > ledger.restore_status()?.missing_from_ms();
+        let is_listed = || self.0.payments.iter().any(|it| it.id.as_bytes() == last.id);
+        (is_recent && !is_listed()).then(|| String::from_utf8_lossy(last.id).into_owned())
     }
 }
 

@@ -76,7 +76,7 @@ pub(crate) struct PaymentPlan<'a> {
 }
 
 impl<'a> PaymentPlan<'a> {
-    /// It changes nothing in the cluster.
+    /// It changes nothing in the cluster. Check the list first.
     pub(crate) async fn new(
         list: &'a PaymentList,
         ledger: Ledger,
@@ -85,7 +85,7 @@ impl<'a> PaymentPlan<'a> {
         let status = ledger.restore_status().ok_or(Error::Unanswered)?;
         let mut plan = Self {
             list,
-            unlisted: list.check(&ledger)?,
+            unlisted: list.find_unlisted(&ledger),
             ledger,
             runs: Vec::new(),
             claims: Vec::new(),
@@ -100,6 +100,8 @@ impl<'a> PaymentPlan<'a> {
         plan.runs = open.into_iter().map(|it| run_of(it, &products)).collect();
         plan.ledger.rehearse_list(&plan.runs);
         plan.claims = plan.ledger.claims().cloned().collect();
+        // A table can have brought the answer since an earlier list.
+        plan.claims.retain(|claim| plan.ledger.answer_to(claim.payment()).is_none());
         plan.ledger.rehearse_decisions();
         plan.still_sold
             .retain(|it| plan.ledger.answer_to(text_of(it)) != Some(PaymentAnswer::Failed));

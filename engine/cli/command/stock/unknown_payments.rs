@@ -112,6 +112,7 @@ impl PaymentDecideArgs {
                 return Err(CommandError::new(Exit::Usage, "not_restored", why));
             }
             let ledger = fetch_ledger(&self.ops.choose(&self.remote)?, &client)?;
+            list.check(&ledger)?;
             let is_paused = ledger.is_paused();
             let mut plan = PaymentPlan::new(&list, ledger, &client).await?;
             let is_accepted = match self.accept_refunds {

@@ -32,11 +32,11 @@ mod vocabulary;
 pub use borders::Ledger;
 pub use borders::entry::ApplyResult;
 pub use borders::image::{self, Image, ImageError};
+pub use borders::payment_plan::PaymentAnswer;
 pub use borders::reads::{
     BusiestProducts, CartCheck, HOLD_AGE_BOUNDS_MS, HoldAges, LedgerMemory, LedgerTotals,
     key_reader,
 };
-pub use borders::restore::{PaymentAnswer, SoldPayment};
 pub use containers::{bulk_load, hash_key, join, prefetch_batch};
 pub use rules::holds::FOLDED_PORTION_BYTES;
 pub use rules::rooms::{HolderNews, HolderStanding, JoinRules, PlaceGivers, RoomSummary};

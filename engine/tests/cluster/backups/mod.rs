@@ -173,12 +173,12 @@ fn secrets_are_encrypted_or_left_out_and_can_be_put_back() {
         for (source, data) in [("plain", "b"), ("sealed --without-secrets", "c")] {
             let restored = site.ok(&format!("restore {source} --data {data}"));
             assert_eq!(restored["sales_without_secrets"], json!(["drop"]));
-            assert_eq!(restored["drops_without_secrets"], json!(["queue"]));
+            assert_eq!(restored["drops_with_new_secrets"], json!(["queue"]));
             let _node = site.serve(data, "").await;
             site.resume();
             site.fails(&site.hold_with_ticket("placeholder.key"), 1, "bad_ticket");
-            site.fails("room join queue --user ann", 1, "unknown_line");
-            site.ok("apply drop.toml --yes; room join queue --user ann");
+            assert_ne!(site.ok("room show queue")["commitment"], commitment);
+            site.ok("room join queue --user ann");
             site.ok("drop key add drop 1 --key-file drop.key");
             site.ok(&site.hold_with_ticket("drop.key"));
         }

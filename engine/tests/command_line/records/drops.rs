@@ -62,17 +62,16 @@ fn a_drop_that_is_newer_than_the_backup_comes_back_with_its_quota_its_pause_and_
     shop.ok("drop pause friday --message Soon");
     shop.write("events.jsonl", shop.tail());
     let drill = shop.ok("drill shop.backup --messages events.jsonl");
-    assert_eq!(drill["drops_without_secrets"], json!(["raffle"]));
+    assert_eq!(drill["drops_with_new_secrets"], json!(["raffle"]));
 
     shop.lose_and_restore("shop.backup", &[]);
     let report = shop.ok("reconcile --catch-up --messages events.jsonl");
-    assert_eq!(findings(&report), json!([["needs_apply", "raffle"]]));
+    assert_eq!(findings(&report), json!([]));
     assert_eq!(
         (&report["catalogue"], &report["guessed_rounds"]),
         (&json!("restored"), &Value::Null)
     );
-    assert_ne!(shop.run("room show raffle").0, 0);
-    shop.ok("apply raffle.toml --yes; apply friday.toml --yes; room show raffle");
+    shop.ok("room show raffle; apply friday.toml --yes");
     let again = shop.ok("reconcile --catch-up --messages events.jsonl");
     assert_eq!((findings(&again), &again["catalogue_changes"]), (json!([]), &json!(0)));
     shop.sell_again("");

@@ -13,7 +13,8 @@ use super::shop::LostShop;
 pub(super) fn follow(shop: &LostShop, flags: &str) -> CommandProcess {
     fs::create_dir(shop.path("backups")).unwrap();
     let (folder, ops) = (shop.path("backups"), &shop.node.ops);
-    let follower = shop.spawn(&format!("backup {folder} --follow --json --ops {ops} {flags}"));
+    let follower =
+        shop.spawn(format!("backup {folder} --follow --json --ops {ops} {flags}").trim_end());
     wait_for(|| backups_taken(&follower) > 0);
     follower
 }

@@ -232,7 +232,7 @@ fn without_a_key_entries_and_draws_come_back_and_no_secret_is_stored() {
     shop.ok("drop start sneakers --yes");
     wait_for(|| shop.units("AIR") == json!([0, 2, 0]));
     let states = |shop: &LostShop, product| {
-        users.map(|user| shop.run(&format!("cart show {user}-{product}")).1["state"].clone())
+        users.map(|user| shop.run(&format!("cart show {user}-{product}")).1["outcome"].clone())
     };
     let drawn = states(&shop, "AIR");
     await_log(&shop);

@@ -84,7 +84,7 @@ mod thorough {
             timed("resume", || shop.sell_again(""));
             buy(&shop, orders..orders + 1, 1);
         });
-        sink.restart();
+        let _sink = shop.spawn(&format!("postgres-sink --postgres {}", database.url()));
         let repair = format!("resume --postgres '{}'", database.url());
         assert_eq!(timed("the repair", || shop.ok(&repair))["rows_repaired"], 1000);
         assert_eq!(shop.units("CASE"), serde_json::json!([0, 0, orders + 1]));

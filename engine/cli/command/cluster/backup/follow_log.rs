@@ -2,8 +2,8 @@
 //!
 //! The log goes on while a backup is taken. Then its entries after that backup are copied into a
 //! new file. So the old file reaches at least to the new one, and an older backup has no hole
-//! either. After a hole, the entries wait in a file without a name for a new backup. So they do after a
-//! change of the key, because a restore has only one.
+//! either. After a hole, the entries wait in a file without a name for a new backup. So they do
+//! after a change of the key, because a restore has only one.
 
 use std::io;
 use std::time::{Duration, Instant};

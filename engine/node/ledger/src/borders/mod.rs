@@ -3,12 +3,14 @@
 //! - `entry`: applies a log entry; `older`: the step from older state to newer rules
 //! - `reads`: answers queries; [`image`]: the state as bytes
 //! - `restore`: the pause and the takeover after a restore
+//! - `payment_plan`: shows on a copy what a provider's list would do
 //! - `forgetting`: forgets a customer in all parts
 
 pub(crate) mod entry;
 pub(crate) mod forgetting;
 pub mod image;
 pub(crate) mod older;
+pub(crate) mod payment_plan;
 pub(crate) mod reads;
 pub(crate) mod restore;
 

@@ -413,8 +413,7 @@ fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
     let records = opened.recovered.ledger.totals().records as usize;
     let keys = config.limits.records_expected.max(records + records / 4);
     let events = RecentEvents::within(part_of_memory(config, 32) as usize);
-    // Without a key, no backup gets the entries.
-    let entry_bytes = config.backup.key_file.as_ref().map_or(0, |_| part_of_memory(config, 32));
+    let entry_bytes = part_of_memory(config, 32);
     PublishedState::with_recent_events(opened.identity.node, keys, opened.hash_key, events)
         .with_recent_entries(RECENT_ENTRY_BYTES_MAX.min(entry_bytes as usize))
         .with_lookup_index(config.node.lookup_index)

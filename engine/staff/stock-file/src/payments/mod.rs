@@ -100,6 +100,14 @@ struct ProviderColumns {
     captured: Option<usize>,
     order: Option<usize>,
     headers: Vec<String>,
+    has_utc_times: bool,
+}
+
+/// What the cells that repeat have meant, by their texts.
+#[derive(Default)]
+struct KnownCells {
+    states: BTreeMap<String, PaymentState>,
+    items: BTreeMap<String, OrderedUnits>,
 }
 
 /// Reads and checks a whole file. It may have no payments.
@@ -116,12 +124,13 @@ pub fn read_provider_list(input: &mut dyn Read) -> Result<ProviderList, PaymentF
     let mut list = ProviderList::default();
     let mut places = HashMap::new();
     let mut faults = Vec::new();
+    let known = &mut KnownCells::default();
     while let Some(mut row) = rows.next_row()? {
         let names = WrittenNames::take(&mut row, &columns);
         if row.cells.is_empty() || columns.is_no_data(&row) {
             continue;
         }
-        let added = columns.read(&row, &names).and_then(|payment| match payment {
+        let added = columns.read(&row, &names, known).and_then(|payment| match payment {
             Some(payment) => list.add(payment, &mut places),
             None => {
                 list.other_rows += 1;
@@ -182,11 +191,16 @@ impl ProviderColumns {
                 format!("the header in row {number} has no column `{meaning}`. It has {names}")
             })
         };
+        let reference = necessary(&["referencemetadata", "reference"], "reference")?;
+        let payment = necessary(PAYMENT_NAMES, "payment")?;
+        let state = necessary(STATE_NAMES, "state")?;
+        let time = necessary(TIME_NAMES, "time")?;
         Ok(Self {
-            reference: necessary(&["referencemetadata", "reference"], "reference")?,
-            payment: necessary(PAYMENT_NAMES, "payment")?,
-            state: necessary(STATE_NAMES, "state")?,
-            time: necessary(TIME_NAMES, "time")?,
+            reference,
+            payment,
+            state,
+            time,
+            has_utc_times: fold_name(&headers[time]).ends_with("utc"),
             cart: find(&["cartmetadata", "cart"])?,
             user: find(&["usermetadata", "user"])?,
             items: find(&["itemsmetadata", "items"])?,
@@ -207,29 +221,23 @@ impl ProviderColumns {
         &self,
         row: &TableRow<'_>,
         names: &WrittenNames<'_>,
+        known: &mut KnownCells,
     ) -> Result<Option<ProviderPayment>, String> {
         if row.cells.last().is_some_and(|(column, _)| *column >= self.headers.len()) {
             return Err("the row has more cells than the header has names: put quotes around a \
                 value with a separator"
                 .to_owned());
         }
-        if !resembles_reference(row.value(self.reference)?) {
-            return match row.cells.iter().find(|(_, it)| it.text.parse::<Reference>().is_ok()) {
-                Some(_) => Err("its reference is in another column: correct the row".to_owned()),
-                None => Ok(None),
-            };
-        }
-        let (cell, _) = read_key(row.value(self.reference)?)?;
-        let reference: Reference =
-            cell.parse().map_err(|why| format!("{}: {why}", quote(&cell)))?;
-        let (id, _) = read_key(row.value(self.payment)?)?;
+        let Some(reference) = self.read_reference(row)? else { return Ok(None) };
+        let cell = row.value(self.payment)?;
+        let id = if is_plain_id(cell) { cell.into() } else { read_key(cell)?.0 };
         if !is_payment_id(id.as_bytes()) || is_missing_value(&id) {
             return Err(format!("the id of a payment has 1 to {PAYMENT_ID_MAX} bytes: correct it"));
         }
         row.value_of(self.cart).and(row.value_of(self.user))?;
         let cart = names.cart(reference)?;
-        let goods = self.read_goods(row, names)?.filter(|_| !cart.is_empty());
-        let state = self.read_state(row)?;
+        let goods = self.read_goods(row, names, known)?.filter(|_| !cart.is_empty());
+        let state = self.read_state(row, known)?;
         let time_ms = self.read_time(row)?;
         Ok(Some(ProviderPayment {
             row: row.number,
@@ -242,15 +250,27 @@ impl ProviderColumns {
         }))
     }
 
-    fn read_state(&self, row: &TableRow<'_>) -> Result<PaymentState, String> {
-        let cell = row.value(self.state)?;
-        let word = fold_name(cell);
-        let Some((state, _)) = STATE_WORDS.iter().find(|(_, words)| is_among(&word, words)) else {
-            return Err(format!(
-                "{} is no state: write paid, authorised, pending, refunded or voided",
-                quote(cell)
-            ));
-        };
+    fn read_reference(&self, row: &TableRow<'_>) -> Result<Option<Reference>, String> {
+        let cell = row.value(self.reference)?;
+        if let Ok(reference) = cell.parse() {
+            return Ok(Some(reference));
+        }
+        if !resembles_reference(cell) {
+            return match row.cells.iter().find(|(_, it)| it.text.parse::<Reference>().is_ok()) {
+                Some(_) => Err("its reference is in another column: correct the row".to_owned()),
+                None => Ok(None),
+            };
+        }
+        let (cell, _) = read_key(cell)?;
+        cell.parse().map(Some).map_err(|why| format!("{}: {why}", quote(&cell)))
+    }
+
+    fn read_state(
+        &self,
+        row: &TableRow<'_>,
+        known: &mut KnownCells,
+    ) -> Result<PaymentState, String> {
+        let state = read_once(&mut known.states, row.value(self.state)?, parse_state)?;
         let captured = row.text_of(self.captured);
         let order = split_cart_order_id(row.text_of(self.order).as_bytes());
         Ok(match state {
@@ -259,15 +279,16 @@ impl ProviderColumns {
             }
             // The shop stores the order only after the answer `sold`.
             PaymentState::Charged if order.is_some() => PaymentState::Sold,
-            state => *state,
+            state => state,
         })
     }
 
     fn read_time(&self, row: &TableRow<'_>) -> Result<u64, String> {
         let cell = row.value(self.time)?;
-        let is_utc = fold_name(&self.headers[self.time]).ends_with("utc");
-        let exact =
-            is_utc.then(|| sluice_input::read_date_time(&format!("{cell}Z")).ok()).flatten();
+        let exact = self
+            .has_utc_times
+            .then(|| sluice_input::read_date_time(&format!("{cell}Z")).ok())
+            .flatten();
         let time_ms = exact.or_else(|| time::read_span(cell).map(|span| *span.end()));
         time_ms
             .ok_or_else(|| format!("{} is no time: write one like 2027-01-15T19:04Z", quote(cell)))
@@ -277,23 +298,52 @@ impl ProviderColumns {
         &self,
         row: &TableRow<'_>,
         names: &WrittenNames<'_>,
+        known: &mut KnownCells,
     ) -> Result<Option<(UserKey, OrderedUnits)>, String> {
         let cell = row.value_of(self.items)?;
         if self.user.is_none() || cell.is_empty() {
             return Ok(None);
         }
         let user = names.user()?;
-        let units: BTreeMap<String, u32> = serde_json::from_str(cell).unwrap_or_default();
-        let are_valid = units.values().all(|units| (1..=QUANTITY_MAX).contains(units));
-        if !(1..=BASKET_LINES_MAX).contains(&units.len()) || !are_valid {
-            return Err(format!(r#"{} are no items: write them like {{"SKU-1": 2}}"#, quote(cell)));
-        }
-        let items = units.iter().map(|(product, units)| Ok((parse_product(product)?, *units)));
-        Ok(Some((user, items.collect::<Result<_, String>>()?)))
+        Ok(Some((user, read_once(&mut known.items, cell, parse_items)?)))
     }
 }
 
 type OrderedUnits = Vec<(ProductKey, u32)>;
+
+fn read_once<T: Clone>(
+    known: &mut BTreeMap<String, T>,
+    cell: &str,
+    parse: fn(&str) -> Result<T, String>,
+) -> Result<T, String> {
+    if let Some(value) = known.get(cell) {
+        return Ok(value.clone());
+    }
+    Ok(known.entry(cell.to_owned()).or_insert(parse(cell)?).clone())
+}
+
+fn parse_state(cell: &str) -> Result<PaymentState, String> {
+    let word = fold_name(cell);
+    let found = STATE_WORDS.iter().find(|(_, words)| is_among(&word, words));
+    found.map(|(state, _)| *state).ok_or_else(|| {
+        format!("{} is no state: write paid, authorised, pending, refunded or voided", quote(cell))
+    })
+}
+
+fn parse_items(cell: &str) -> Result<OrderedUnits, String> {
+    let units: BTreeMap<String, u32> = serde_json::from_str(cell).unwrap_or_default();
+    let are_valid = units.values().all(|units| (1..=QUANTITY_MAX).contains(units));
+    if !(1..=BASKET_LINES_MAX).contains(&units.len()) || !are_valid {
+        return Err(format!(r#"{} are no items: write them like {{"SKU-1": 2}}"#, quote(cell)));
+    }
+    units.iter().map(|(product, units)| Ok((parse_product(product)?, *units))).collect()
+}
+
+/// Whether a cell is like the ids of providers, which no spreadsheet changes.
+fn is_plain_id(cell: &str) -> bool {
+    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
+    cell.len() >= 8 && cell.as_bytes().iter().all(is_plain)
+}
 
 fn resembles_reference(cell: &str) -> bool {
     read_key(cell).is_ok_and(|(text, _)| {

@@ -21,7 +21,10 @@ pub(super) struct WrittenNames<'a> {
 impl<'a> WrittenNames<'a> {
     /// Trims the row. If its reference has blanks, they are padding in the names too.
     pub(super) fn take(row: &mut TableRow<'a>, columns: &ProviderColumns) -> Self {
-        let has_blanks = |text: &str| trim(text).len() < text.len();
+        let has_blanks = |text: &str| match text.as_bytes() {
+            [first, .., last] if first.is_ascii_graphic() && last.is_ascii_graphic() => false,
+            _ => trim(text).len() < text.len(),
+        };
         let is_padded = has_blanks(row.text(columns.reference));
         let written = |wanted: Option<usize>| {
             let cell = row.cells.iter().find(|(column, _)| Some(*column) == wanted);

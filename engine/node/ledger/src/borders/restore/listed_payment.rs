@@ -26,7 +26,7 @@ use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
 pub(super) const SALE_SEQUENCES: u64 = 8 * PORTIONS_MAX as u64;
 
 /// Whether the row of a payment without an answer becomes a claim.
-pub(super) fn is_claim(purchase: Purchase<'_>, listed: ListedPayment<'_>) -> bool {
+pub(crate) fn is_claim(purchase: Purchase<'_>, listed: ListedPayment<'_>) -> bool {
     let ListedPayment { head, payment, .. } = listed;
     let log = purchase.book.log;
     if log.claims().find(payment).is_some() {
@@ -143,7 +143,8 @@ impl EntryApplier<'_, '_> {
         });
         let paid = sold.and_then(|order| self.orders.mark(order.head));
         let Some(paid) = paid.filter(|paid| !paid.id.is_empty()) else { return Ok(()) };
-        let (reference, payment) = (paid.reference, paid.id.to_vec());
+        let reference = paid.reference;
+        let payment = paid.id.to_vec();
         let id = format!("{FAILED_PAYMENT_PREFIX}{reference}");
         let line = ReturnItem::new(ReservationKey::from(id.as_str()).id(), 0.into(), None);
         let item = PurchaseReturnItem::new(line.with_line(0.into(), 0, 1), reference);

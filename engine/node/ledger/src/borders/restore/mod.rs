@@ -13,7 +13,7 @@
 //! - `listed_payment`: makes a claim of a payment from a provider's list
 //! - `claims`: the rule that decides them; `claimed_units`: gives one its units, for which
 //!   `rival_holds` give way
-//! - `payment_plan`: shows on a copy what a list would do; `older_list`: a list in format 6
+//! - `older_list`: a list in format 6
 
 mod claimed_units;
 mod claims;
@@ -22,7 +22,6 @@ mod listed_payment;
 mod lost_change;
 mod lost_order;
 mod older_list;
-mod payment_plan;
 mod rival_holds;
 mod takeover;
 
@@ -40,7 +39,7 @@ use crate::state::applied_log::{ClaimGoal, ClaimStanding, OldNode, UnknownPaymen
 use crate::vocabulary::command::{ArchivedCommandBatch as Batch, texts_of};
 use crate::vocabulary::outcome::{Decision, Outcome, Refusal, ensure};
 
-pub use self::payment_plan::{PaymentAnswer, SoldPayment};
+pub(crate) use self::listed_payment::is_claim;
 
 impl EntryApplier<'_, '_> {
     /// Whether a product could sell units that a missing paid order has taken.
@@ -138,7 +137,7 @@ impl EntryApplier<'_, '_> {
         self.checkout().take_back(items, texts, None)
     }
 
-    /// Like [`Self::return_order`]. After the pause, it ends the claim of the payment that it names.
+    /// Like [`Self::return_order`]. After the pause, it ends the claim of the named payment.
     pub(super) fn return_purchase(
         &mut self,
         items: &[PurchaseReturnItem],

@@ -2,12 +2,12 @@
 //! show what the list would do.
 
 use sluice_protocol::ReservationState::Confirmed;
-use sluice_protocol::payment::{PaymentText, RefundCause};
+use sluice_protocol::payment::{PaymentText, Reference, RefundCause};
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::payments::PaymentHead;
 use sluice_protocol::restore::rows::TakeOverRun;
 
-use super::listed_payment::is_claim;
+use super::restore::is_claim;
 use crate::borders::Ledger;
 use crate::rules::purchases::ListedPayment;
 use crate::state::applied_log::PaymentClaim;
@@ -35,15 +35,6 @@ pub enum PaymentAnswer {
     Refund(RefundCause),
 }
 
-/// A payment that has bought an order.
-#[derive(Clone, Copy, Debug)]
-pub struct SoldPayment<'a> {
-    /// Its reference and its id.
-    pub payment: PaymentText<'a>,
-    /// When it has bought. `None` if its order is folded.
-    pub sold_ms: Option<u64>,
-}
-
 impl Ledger {
     /// `None` if the ledger has no answer.
     pub fn answer_to(&self, payment: PaymentText<'_>) -> Option<PaymentAnswer> {
@@ -57,6 +48,12 @@ impl Ledger {
         })
     }
 
+    /// The id of the payment that has bought the cart of a reference.
+    pub fn payment_of_cart(&self, reference: Reference) -> Option<&[u8]> {
+        let cart = self.orders.named_cart(reference.cart().0, &[]).ok()?;
+        Some(self.orders.mark(cart.head_if(Confirmed)?)?.id).filter(|id| !id.is_empty())
+    }
+
     /// Whether a listed payment without an answer becomes a claim.
     pub fn takes_claim(&self, head: PaymentHead, payment: PaymentText<'_>) -> bool {
         let listed = ListedPayment { head, payment, cart_text: &[], user_text: &[] };
@@ -65,13 +62,16 @@ impl Ledger {
     }
 
     /// Each sale that the ledger remembers, once for each of its records.
-    pub fn sold_payments(&self) -> impl Iterator<Item = SoldPayment<'_>> {
-        (0..self.orders.rows().len()).filter_map(|slot| {
-            let portion = self.orders.portion(slot);
-            let payment = portion.is_paid().then(|| self.orders.mark(slot))??;
-            let sold_ms = portion.row.has_state(Confirmed).then_some(portion.row.time_ms);
-            (!payment.id.is_empty()).then_some(SoldPayment { payment, sold_ms })
-        })
+    pub fn sold_payments(&self) -> Vec<PaymentText<'_>> {
+        self.paid_records().map(|(_, payment)| payment).collect()
+    }
+
+    /// The newest of these sales, and its time.
+    pub fn last_sale(&self) -> Option<(PaymentText<'_>, u64)> {
+        let sales = self.paid_records().map(|(slot, payment)| (self.orders.get(slot), payment));
+        let unfolded = sales.filter(|(row, _)| row.has_state(Confirmed));
+        let (row, payment) = unfolded.max_by_key(|(row, _)| (row.time_ms, row.sequence))?;
+        Some((payment, row.time_ms))
     }
 
     /// The payments of a provider's list that have no answer yet.
@@ -101,6 +101,12 @@ impl Ledger {
         while self.log.claims().run.is_some() {
             self.rehearse(Vec::new());
         }
+    }
+
+    fn paid_records(&self) -> impl Iterator<Item = (u32, PaymentText<'_>)> {
+        let slots = (0..self.orders.rows().len()).filter(|it| self.orders.portion(*it).is_paid());
+        let marks = slots.filter_map(|slot| Some((slot, self.orders.mark(slot)?)));
+        marks.filter(|(_, payment)| !payment.id.is_empty())
     }
 
     fn rehearse(&mut self, batches: Vec<CommandBatch>) {
