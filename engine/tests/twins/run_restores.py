@@ -86,7 +86,8 @@ def catch_up(twin: LostTwin, shop: Shop, gone: str, logged: int) -> list[str]:
     resume = ["resume", "--accept-risk", "--grace=0s", gone]
     if twin.mode == "later":
         twin.ok(*resume, "--skip-catch-up")
-        plan = twin.ok("payment", "decide", payments, "--yes", twin.ops_flag)
+        plan = twin.command("payment", "decide", payments, "--yes", twin.ops_flag)
+        assert plan["outcome"] == "decided" and plan["ok"] == ("payment_findings" not in plan), plan
     else:
         tables = [twin.source_flag] * (twin.mode == "table")
         plan = twin.command("reconcile", "--catch-up", *tables, f"--payments={payments}", twin.ops_flag)
@@ -120,7 +121,7 @@ def decide(twin: LostTwin, shop: Shop, buyers: Buyers) -> None:
     payments = str(shop.export(twin.folder / "newer.csv", len(shop.payments), twin.has_orders))
     words = ["payment", "decide", payments, twin.ops_flag]
     refunds = twin.command(*words)["payments_to_refund"]
-    shop.seen["refunds by staff"] += twin.ok(*words, f"--accept-refunds={refunds}").get("refunded", 0)
+    shop.seen["refunds by staff"] += twin.command(*words, f"--accept-refunds={refunds}")["refunded"]
 
 
 def play(twin: LostTwin, shop: Shop, buyers: Buyers) -> list[str]:

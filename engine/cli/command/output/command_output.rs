@@ -60,6 +60,11 @@ impl CommandOutput {
         Self { exit: Exit::Refused, ..Self::success(outcome, fields) }
     }
 
+    /// The command has done its work, but with `is_left` staff must do more. The exit code is 1.
+    pub(crate) fn leaves_work(self, is_left: bool) -> Self {
+        Self { exit: if is_left { Exit::Refused } else { self.exit }, ..self }
+    }
+
     /// Turns a dry run into one whose real run would be refused for a doubt.
     pub(crate) fn doubtful(self) -> Self {
         Self { exit: Exit::Usage, outcome: "doubtful", ..self }

@@ -47,6 +47,7 @@ impl<'a> CheckedList<'a> {
         if total.has_changes() {
             drop(ledger);
             ledger = fetch_ledger(ops, client)?;
+            list.check(&ledger)?;
         }
         let plan = PaymentPlan::new(list, ledger, client).await?;
         plan.send(client).await?;

@@ -75,7 +75,7 @@ impl ResumeArgs {
             let source = StatementSource { ops: &self.ops, remote: &self.remote, wait: SINK_WAIT };
             let repaired = repair_quietly(&client, &source, &targets, &mut databases).await;
             let (written, left) = repaired.map_err(|error| error.with_advice(NOT_REPAIRED))?;
-            let output = output.field("rows_repaired", written);
+            let output = output.field("rows_repaired", written).leaves_work(left > 0);
             Ok(match left {
                 0 => output,
                 _ => output.field("differences_left", left).note("`sluice reconcile` lists them."),

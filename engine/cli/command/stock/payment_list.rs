@@ -82,11 +82,12 @@ impl PaymentList {
             return Err(misplaced(row));
         }
         // A few buyers can have paid twice, and once with another provider.
-        if others.len() > agreeing.len() {
+        let others_max = agreeing.len().min(3 + agreeing.len() / 100);
+        if others.len() > others_max {
             let listed: HashSet<_> = agreeing.iter().collect();
             others.retain(|(_, id)| !listed.contains(id));
         }
-        match others.first().filter(|_| others.len() > agreeing.len()) {
+        match others.first().filter(|_| others.len() > others_max) {
             Some((row, known)) => Err(other_ids(row, known)),
             None => Ok(()),
         }
@@ -106,7 +107,7 @@ fn other_ids(row: &ProviderPayment, known: &[u8]) -> CommandError {
     usage_error(format!(
         "the list has other ids than your shop has settled with, such as {} for the sale of {}. \
          Export these ids as the column `payment`: those of payments or orders, and not of their \
-         charges or captures. Nothing was changed",
+         charges or captures. No payment was taken over",
         quote(&row.id),
         quote(&String::from_utf8_lossy(known))
     ))
@@ -115,7 +116,7 @@ fn other_ids(row: &ProviderPayment, known: &[u8]) -> CommandError {
 fn misplaced(row: &ProviderPayment) -> CommandError {
     usage_error(format!(
         "the payment {} in row {} has bought an order with another reference. Was a column sorted \
-         alone, or is the list from another shop? Export it again. Nothing was changed",
+         alone, or is the list from another shop? Export it again. No payment was taken over",
         quote(&row.id),
         row.row
     ))

@@ -128,6 +128,7 @@ impl PaymentDecideArgs {
             send(&client, &refunds).await?;
             decide(&client, plan.is_complete()).await?;
             let output = CommandOutput::success("decided", json!({ "refunded": refunds.len() }));
+            let output = output.leaves_work(!plan.findings().is_empty());
             Ok(describe(output, &plan).note_if(is_paused, PAUSED_NOTE))
         })
     }

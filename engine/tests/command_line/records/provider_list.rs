@@ -227,7 +227,8 @@ fn a_payment_that_may_be_shipped_is_never_refunded_and_staff_can_dismiss_it() {
     shop.ok("product write-off PHONE 9");
     assert_eq!(shop.run("payment decide payments.csv").1["outcome"], "not_decided");
     assert_eq!(unknown(&shop), [""; 0], "a command that fails has changed nothing");
-    shop.ok("payment decide payments.csv --yes");
+    let (exit, done) = shop.run("payment decide payments.csv --yes");
+    assert_eq!((exit, &done["outcome"]), (1, &json!("decided")), "findings remain");
     assert_eq!(unknown(&shop), ["ann1", "bob1"]);
 
     for outcome in ["dismissed", "not_listed"] {
@@ -379,4 +380,24 @@ fn a_list_with_the_ids_of_charges_is_refused_and_refunds_nothing() {
     shop.ok("reconcile --catch-up --payments payments.csv");
     shop.sell_again("");
     assert_refused(&shop, "payment decide payments.csv");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn a_list_with_the_wrong_ids_of_one_provider_among_two_is_refused() {
+    let mut shop = start_shop(&[]);
+    let sell = |shop: &LostShop| {
+        let sold = (0..9).map(|nth| {
+            let cart = format!("c{nth}");
+            let reference = hold(shop, &cart);
+            assert_eq!(settle(shop, &reference, &format!("{cart}1")), "sold");
+            let id = format!("{cart}{},", if nth < 5 { "1" } else { "-capture" });
+            row(&cart, "paid", &reference).replacen(&format!("{cart}1,"), &id, 1)
+        });
+        sold.collect::<Vec<_>>()
+    };
+    let (rows, ()) = lose(&mut shop, sell, |_| ());
+    write_list(&shop, &rows);
+    let (exit, refusal) = shop.run("reconcile --catch-up --payments payments.csv");
+    assert!(exit == 2 && refusal.to_string().contains("c5-capture"), "{refusal}");
 }

@@ -55,7 +55,7 @@ impl EntryApplier<'_, '_> {
         if Purchase::of(&self.book(), &cart).earlier_answer(payment).is_some() {
             return Ok(None);
         }
-        if let Some(obstacle) = self.obstacle_of(claim)? {
+        if let Some(obstacle) = self.obstacle_of(claim, claimant == Claimant::Chosen)? {
             let is_named = obstacle == ClaimStanding::Doubted(UnknownCause::SoldWithoutId as u8)
                 && (claimant == Claimant::Chosen || self.is_alone_in_pause(claim));
             return Ok(Some(if is_named { ClaimStanding::Clear } else { obstacle }));
@@ -99,10 +99,11 @@ impl EntryApplier<'_, '_> {
         }
     }
 
-    /// Why no units can help a claim.
+    /// Why no units can help a claim. With `is_chosen`, staff vouch that it has had no answer.
     pub(super) fn obstacle_of(
         &mut self,
         claim: &PaymentClaim,
+        is_chosen: bool,
     ) -> Result<Option<ClaimStanding>, Refusal> {
         let barred = |cause: RefundCause| Some(ClaimStanding::Barred(cause as u8));
         let doubted = |cause: UnknownCause| Some(ClaimStanding::Doubted(cause as u8));
@@ -114,7 +115,8 @@ impl EntryApplier<'_, '_> {
         // This ledger has had no time to forget what only the lost one could have answered.
         let is_lost = self.log.restore().has_lost(payment.reference.sequence())
             && (self.log.is_paused() || claim.standing != ClaimStanding::Listed);
-        if claim.state().has_money() && !is_lost && purchase.may_have_evicted(payment) {
+        if claim.state().has_money() && !is_lost && !is_chosen && purchase.may_have_evicted(payment)
+        {
             return Ok(doubted(UnknownCause::Evicted));
         }
         if purchase.sale().is_some() {
@@ -168,7 +170,7 @@ impl EntryApplier<'_, '_> {
         cart: &FoundCart<'_>,
     ) -> Result<(), Refusal> {
         for other in self.log.claims().of_cart(cart.row.key).cloned().collect::<Vec<_>>() {
-            let can_sell = self.obstacle_of(&other)?.is_none();
+            let can_sell = self.obstacle_of(&other, false)?.is_none();
             let Some(more) = self.goods_of_claim(&other, cart).filter(|_| can_sell) else {
                 continue;
             };

@@ -192,7 +192,7 @@ impl EntryApplier<'_, '_> {
         let standing = match claim.standing {
             _ if is_certain => ClaimStanding::LacksUnits,
             // The other claim may have been sold meanwhile.
-            ClaimStanding::SameCart => self.obstacle_of(claim)?.unwrap_or(claim.standing),
+            ClaimStanding::SameCart => self.obstacle_of(claim, false)?.unwrap_or(claim.standing),
             standing => standing,
         };
         self.note_standing(claim, Some(standing));

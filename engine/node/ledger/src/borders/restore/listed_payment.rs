@@ -111,7 +111,7 @@ impl EntryApplier<'_, '_> {
     fn refund_claim(&mut self, payment: PaymentText<'_>) -> Decision {
         let claim = self.log.claims().find(payment).filter(|it| it.state() != PaymentState::Sold);
         let claim = claim.ok_or(Refusal::NotRestoring)?.clone();
-        let obstacle = self.obstacle_of(&claim)?;
+        let obstacle = self.obstacle_of(&claim, false)?;
         self.release_claim(payment)?;
         let cart = self.orders.named_cart(payment.reference.cart().0, &[])?;
         let has_rival = self.log.claims().of_cart(cart.row.key).any(|it| it.payment() != payment);

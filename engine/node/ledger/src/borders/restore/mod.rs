@@ -137,7 +137,8 @@ impl EntryApplier<'_, '_> {
         self.checkout().take_back(items, texts, None)
     }
 
-    /// Like [`Self::return_order`]. After the pause, it ends the claim of the named payment.
+    /// Like [`Self::return_order`]. After the pause, it ends the claim of the named payment, if all
+    /// its units may be sold again.
     pub(super) fn return_purchase(
         &mut self,
         items: &[PurchaseReturnItem],
@@ -146,8 +147,10 @@ impl EntryApplier<'_, '_> {
         let result = self.purchases().return_purchase(items, texts);
         if let Err(RunRefusal::Whole(Refusal::UnknownOrder { .. })) = result {
             ensure(!self.log.is_paused(), Refusal::Restoring)?;
-            let id = texts_of(texts, 0).note;
-            self.give_claim_back(PaymentText { reference: items[0].reference, id })?;
+            let PurchaseReturnItem { line, reference, .. } = items[0];
+            if line.quantity() == 0 && !line.writes_off() {
+                self.give_claim_back(PaymentText { reference, id: texts_of(texts, 0).note })?;
+            }
         }
         result
     }
@@ -158,7 +161,7 @@ impl EntryApplier<'_, '_> {
             return Ok(());
         }
         let claims = self.log.claims();
-        let is_new = |standing| standing == ClaimStanding::Listed;
+        let is_new = |standing| matches!(standing, ClaimStanding::Listed | ClaimStanding::Clear);
         if claims.run.is_none()
             && claims.iter().any(|it| it.state().has_money() && is_new(it.standing))
         {

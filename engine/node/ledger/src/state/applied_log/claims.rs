@@ -207,7 +207,8 @@ impl PaymentClaims {
 
     /// The one of these whose goods the cart holds.
     pub(crate) fn first_of_cart(&self, cart: u128) -> Option<&PaymentClaim> {
-        self.of_cart(cart).max_by_key(|claim| claim.rank())
+        let can_sell = |claim: &PaymentClaim| !matches!(claim.standing, ClaimStanding::Barred(_));
+        self.of_cart(cart).max_by_key(|claim| (can_sell(claim), claim.rank()))
     }
 
     /// Whether the cart has such a claim. Its buyer can then change nothing.

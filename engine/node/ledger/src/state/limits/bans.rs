@@ -116,13 +116,6 @@ impl BanTable {
         view.terms.is_in_force(time_ms).then_some(view)
     }
 
-    /// The reason code if the holds of this user are revoked at this ledger time.
-    #[inline]
-    pub(crate) fn revocation_reason(&self, user: u64, time_ms: u64) -> Option<u32> {
-        let terms = self.in_force(user, time_ms)?.terms;
-        terms.cancels_holds.then_some(terms.reason)
-    }
-
     /// Starts to load the memory for lookups of these users.
     #[inline]
     pub(crate) fn prefetch(&self, users: impl Iterator<Item = u64>) {

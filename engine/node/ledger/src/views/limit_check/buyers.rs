@@ -170,8 +170,18 @@ impl LimitCheck<'_> {
             return None;
         }
         let keys = self.orders.keys_of(slot).iter().map(|key| key.number().0);
-        let mut numbers = std::iter::once(self.orders.get(slot).user).chain(keys);
-        numbers.find_map(|number| self.limits.bans().revocation_reason(number, self.log.now_ms()))
+        let numbers = std::iter::once(self.orders.get(slot).user).chain(keys);
+        let in_force = |number| self.limits.bans().in_force(number, self.log.now_ms());
+        let mut bans = numbers.filter_map(in_force).filter(|ban| ban.terms.cancels_holds);
+        bans.find(|ban| !self.may_follow_lost_sale(ban.since.time_ms)).map(|ban| ban.terms.reason)
+    }
+
+    /// The lost cluster may have sold a hold before its buyer was banned. So a ban that staff repeat
+    /// in the pause ends holds only when the payments are decided.
+    fn may_follow_lost_sale(&self, banned_ms: u64) -> bool {
+        self.log.is_paused()
+            && self.log.rules().decides_claims
+            && banned_ms > self.log.restore().missing_from_ms
     }
 
     /// Whether the unit counts of a user and of the keys of a demand can count one of its products.

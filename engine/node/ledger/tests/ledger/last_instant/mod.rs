@@ -6,6 +6,7 @@ mod shop;
 mod twin;
 
 use sluice_ledger::command::CommandBatch as Batch;
+use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::restore::payments::PaymentState::{Authorised, Charged, GivenBack, Sold};
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::{ProductId, Status};
@@ -80,13 +81,48 @@ fn a_count_in_the_pause_has_the_listed_sales() {
     let mut lost = Shop::new(5);
     let mut shop = lost.restored();
     let [ann, bob] = [1, 2].map(|user| check_out(&mut lost, user, PAIR));
-    shop.list(&[ann.being(Charged), bob.being(Authorised)]);
-    shop.0.wait(1000);
-    let count = CountItem::new(7.into(), ProductId(PAIR), 4, shop.0.ledger.now_ms() - 500);
-    shop.0.expect(Batch::SetCount(vec![count]), Status::Done);
+    for (state, on_shelf) in [(Authorised, 4), (Charged, 3)] {
+        shop.list(&[ann.being(Charged), bob.being(state)]);
+        shop.0.wait(1000);
+        let taken_ms = shop.0.ledger.now_ms() - 500;
+        let count = CountItem::new(u128::from(on_shelf).into(), PAIR.into(), on_shelf, taken_ms);
+        shop.0.expect(Batch::SetCount(vec![count]), Status::Done);
+        assert_eq!(shop.0.ledger.product(ProductId(PAIR)).unwrap().free, 3);
+    }
     shop.resume();
     assert_eq!(shop.held_and_sold(PAIR), (0, 2));
     assert_eq!(shop.0.ledger.product(ProductId(PAIR)).unwrap().free, 3);
+}
+
+#[test]
+fn the_return_of_one_unit_leaves_an_unknown_payment_its_units() {
+    let mut lost = Shop::new(3);
+    let mut shop = lost.restored();
+    let first = lost.check_out("ann", 1, &[(PAIR, 3)]).unwrap().being(Charged);
+    lost.hold("ann", 1, &[]);
+    let second = lost.check_out("bob", 2, &[(PAIR, 3)]).unwrap().being(Charged);
+    shop.list(&[first.clone(), second.clone()]);
+    shop.resume();
+    for payment in [&first, &second] {
+        assert_ne!(shop.take_units_back(payment, false, (PAIR, 1)), Status::Done);
+        assert_eq!(shop.settle(payment, false), "unknown");
+    }
+    assert!(shop.let_crowd_buy().iter().all(|it| it.goods[0].0 != PAIR));
+}
+
+#[test]
+fn a_ban_that_is_repeated_in_the_pause_ends_only_the_unpaid_hold() {
+    let mut lost = Shop::new(2);
+    let [ann, _] = [1, 2].map(|user| check_out(&mut lost, user, PAIR));
+    let mut shop = lost.restored();
+    shop.0.wait(1000);
+    let terms = BanTerms { until_ms: 0, reason: 9, cancels_holds: true };
+    let bans = [1, 2].map(|user: u64| AddBanItem::new(user.into(), terms));
+    shop.0.apply(0, vec![Batch::AddBan(bans.into())]);
+    shop.list(&[ann.being(Charged)]);
+    shop.resume();
+    assert_eq!(shop.settle(&ann, false), "sold");
+    assert_eq!(shop.held_and_sold(PAIR), (0, 1));
 }
 
 #[test]

@@ -114,9 +114,21 @@ impl Shop {
     }
 
     pub(super) fn take_back(&mut self, payment: &Payment, has_failed: bool) -> Status {
+        self.take_units_back(payment, has_failed, (0, 0))
+    }
+
+    pub(super) fn take_units_back(
+        &mut self,
+        payment: &Payment,
+        has_failed: bool,
+        (product, units): (u64, u32),
+    ) -> Status {
         let name = format!("{}:{}", if has_failed { "payment-failed" } else { "back" }, payment.id);
         let line = ReturnItem::new(ReservationKey::from(name.as_str()).id(), 0.into(), None);
-        let item = PurchaseReturnItem::new(line.with_line(ProductId(0), 0, 1), payment.reference);
+        let item = PurchaseReturnItem::new(
+            line.with_line(ProductId(product), units, 1),
+            payment.reference,
+        );
         let texts =
             TextFields { id: name.as_bytes(), note: payment.id.as_bytes(), ..TextFields::NONE };
         let batch = Batch::ReturnPurchase(vec![item.naming_payment(!has_failed)]);
