@@ -1,8 +1,8 @@
-//! Counts the instructions of a hold outside drops, and of a held and a refused purchase in a drop.
-//! It fails if they have grown by more than 10 %. The count does not depend on the load of the
-//! machine, so `.ci/run` can check it.
+//! Counts the instructions of a hold outside drops, and of a held and a refused cart of a drop in a
+//! shop's frame. It fails if they have grown by more than 10 %. The count does not depend on the
+//! load of the machine, so `.ci/run` can check it.
 //!
-//! A request passes through session, frontend, gate, Raft, ledger and events, and its reply is
+//! A request passes through its port, frontend, gate, Raft, ledger and events, and its reply is
 //! encoded. The program runs itself under valgrind twice, with two numbers of requests. It
 //! subtracts the two counts, so that the instructions for the start of the node cancel out.
 //! Deliberately not here: sockets and disks.
@@ -10,6 +10,7 @@
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
+use sluice_adapter::ports::FrameProbe;
 use sluice_core::frontend::{Frontend, FrontendLimits, ReplyTarget};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
@@ -18,7 +19,6 @@ use sluice_core::published::PublishedState;
 use sluice_core::replica::disk::{HardState, Membership, SnapshotMeta};
 use sluice_core::replica::peer::PeerIdentity;
 use sluice_core::replica::{OutageRules, RecoveredState, Replica, ReplicaActions, ReplicaConfig};
-use sluice_core::request::ReplyItems;
 use sluice_core::session::{ServerInfo, ServerSession, SessionEvent};
 use sluice_core::time::Moment;
 use sluice_protocol::cart::{CartItem, CartStamp, cart_order_id};
@@ -27,16 +27,16 @@ use sluice_protocol::drops::{
 };
 use sluice_protocol::handshake::Hello;
 use sluice_protocol::header::complete_frame;
-use sluice_protocol::operation::Operation;
+use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{
     Answer, ClusterId, FrameType, HEADER_LEN, NodeId, PROTOCOL_VERSION_MAX, ProductId, Status,
-    UserKey,
 };
 use sluice_testkit::raw_client::{TERMS, frame};
+use sluice_testkit::shop_frame::ShopFrame;
 use zerocopy::IntoBytes;
 
 struct CountedJob {
@@ -65,13 +65,13 @@ const JOBS: [CountedJob; 4] = [
         baseline: 12_656,
     },
     CountedJob {
-        name: "a held purchase",
+        name: "a held cart in a shop's frame",
         run: |count| hold_purchases(1 << 20, count),
         requests: PURCHASES,
         baseline: 17_807,
     },
     CountedJob {
-        name: "a refused purchase in a batch",
+        name: "a refused cart in a shop's frame",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
         baseline: 3_335,
@@ -135,21 +135,26 @@ impl MemoryNode {
         node
     }
 
-    /// Processes one frame, and encodes its reply.
+    /// Processes one frame of the native port, and encodes its reply.
     fn receive(&mut self, bytes: &[u8]) {
         self.submit(bytes);
-        self.drive(|_| {});
+        self.drive();
+        for reply in self.frontend.drain_replies() {
+            self.session.send_reply(reply.target.operation, reply.target.correlation, &reply.items);
+        }
+        self.session.mark_written(self.session.outgoing().len());
     }
 
-    /// The same for a frame whose refusals may need a second turn. Returns its answers.
-    fn call(&mut self, bytes: &[u8]) -> Vec<Answer> {
-        let mut answers = Vec::new();
-        self.submit(bytes);
+    /// Decides the items of a shop's frame. Their refusals may need a second turn.
+    fn decide(&mut self, items: RequestItems<'_>, texts: TextList) -> (Vec<Answer>, TextList) {
+        let operation = items.operation();
+        let target = ReplyTarget { connection: 1, correlation: 1, operation, arrived_us: 0 };
+        self.frontend.submit_with_texts(target, (items, texts.into()), 0, NOW);
         for _ in 0..TURNS_MAX {
             self.frontend.recheck(NOW);
-            self.drive(|reply| answers = reply.to_rows());
-            if !answers.is_empty() {
-                return answers;
+            self.drive();
+            if let Some(reply) = self.frontend.drain_replies().next() {
+                return (reply.items.to_rows(), reply.items.texts().clone());
             }
         }
         panic!("the node does not answer");
@@ -165,7 +170,7 @@ impl MemoryNode {
         }
     }
 
-    fn drive(&mut self, mut visit: impl FnMut(&ReplyItems)) {
+    fn drive(&mut self) {
         self.frontend.drain_outgoing().for_each(|request| self.replica.submit(request));
         self.replica.drive(NOW, &mut self.actions);
         while let Some((number, _)) = std::mem::take(&mut self.actions.log_steps).pop() {
@@ -174,11 +179,6 @@ impl MemoryNode {
         }
         let completed = std::mem::take(&mut self.actions).completed;
         completed.into_iter().for_each(|request| self.frontend.complete(request));
-        for reply in self.frontend.drain_replies() {
-            self.session.send_reply(reply.target.operation, reply.target.correlation, &reply.items);
-            visit(&reply.items);
-        }
-        self.session.mark_written(self.session.outgoing().len());
     }
 }
 
@@ -216,11 +216,14 @@ fn hold_frame(users: &[u64]) -> Vec<u8> {
 fn hold_purchases(quota: u64, purchases: u64) {
     let mut node = start_with_drop(quota);
     let frames: Vec<_> = (0..2 * PURCHASES / PURCHASES_PER_FRAME).map(purchase_frame).collect();
-    let frames = &frames[..(purchases / PURCHASES_PER_FRAME) as usize];
-    for (number, answer) in (0..).zip(frames.iter().flat_map(|frame| node.call(frame))) {
-        let expected = if number < quota { Status::Reserved } else { Status::Insufficient };
-        assert_eq!(answer.status(), Some(expected));
+    let mut port = FrameProbe::default();
+    let mut response = Vec::new();
+    for frame in &frames[..(purchases / PURCHASES_PER_FRAME) as usize] {
+        let answer = port.answer(&frame.bytes, |items, texts| node.decide(items, texts));
+        response = answer.expect("the frame is valid");
     }
+    let last = &frames[0].read_answers(&response)[0];
+    assert!(last["status"] == "reserved" || last["code"] == "insufficient", "{last}");
     assert_eq!(node.replica.totals().held, purchases.min(quota));
 }
 
@@ -231,33 +234,27 @@ fn start_with_drop(quota: u64) -> MemoryNode {
     let mut node = MemoryNode::start(&frame(FrameType::Hello, 0, 0, &hello));
     let mut product = PutProductItem::new(ProductId(0), Some(1 << 30), TERMS).as_bytes().to_vec();
     TextFields { product: SKU.as_bytes(), ..TextFields::NONE }.encode(&mut product);
-    node.call(&newest_frame(Operation::PutProduct, 1, &product));
+    node.receive(&newest_frame(Operation::PutProduct, 1, &product));
     let terms = DropTerms { limit: 2, ..DropTerms::new(DropCalendar::once(0, NEVER)) };
     let offers = vec![(SKU.into(), Some(OfferTerms::new(quota)))];
     let change = DropChange { offers, ..terms.into() }.to_packed();
     let parts = DropPartItem::split(1, &change);
-    node.call(&newest_frame(Operation::StageDrop, parts.len() as u16, parts.as_bytes()));
+    node.receive(&newest_frame(Operation::StageDrop, parts.len() as u16, parts.as_bytes()));
     let name = SaleName::new("air").expect("the name is valid");
     let commit = CommitDropItem::new(name, 0, 1, change.len(), KeySecret([1; 32]));
-    let answers = node.call(&newest_frame(Operation::CommitDrop, 1, commit.as_bytes()));
+    let items = RequestItems::parse(Operation::CommitDrop, commit.as_bytes());
+    let (answers, _) = node.decide(items.expect("this is one item"), TextList::new());
     assert_eq!(answers[0].status(), Some(Status::Done));
     node
 }
 
-fn purchase_frame(number: u64) -> Vec<u8> {
-    let mut items = Vec::new();
-    let mut texts = Vec::new();
+fn purchase_frame(number: u64) -> ShopFrame {
+    let mut frame = ShopFrame::default();
     for buyer in number * PURCHASES_PER_FRAME..(number + 1) * PURCHASES_PER_FRAME {
-        let order = cart_order_id(&format!("2026-{buyer}"), 1);
         let email = format!("buyer-{buyer}@example.com");
-        let line =
-            ReserveItem::new(order.id(), ProductId(0), UserKey::from(email.as_str()).id(), 1);
-        items.extend_from_slice(CartItem::new(line, 1, CartStamp::None, 0).as_bytes());
-        let id = order.text().unwrap_or_default().as_bytes();
-        TextFields { product: SKU.as_bytes(), user: email.as_bytes(), id, ..TextFields::NONE }
-            .encode(&mut texts);
+        frame.hold(&format!("2026-{buyer}"), &email, &[(SKU, 1)], &[]);
     }
-    newest_frame(Operation::HoldPurchase, PURCHASES_PER_FRAME as u16, &[items, texts].concat())
+    frame
 }
 
 fn newest_frame(operation: Operation, count: u16, body: &[u8]) -> Vec<u8> {

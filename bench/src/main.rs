@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use sluice_bench::checkouts::{CheckoutsArgs, RequestCostsArgs, TicketCostsArgs};
+use sluice_bench::checkouts::{CheckoutsArgs, HoldCostsArgs, RequestCostsArgs, TicketCostsArgs};
 use sluice_bench::compare::CompareArgs;
 use sluice_bench::connectors::{RelayBenchArgs, RelayRushArgs, SeckillArgs, SinkBenchArgs};
 use sluice_bench::console::ConsoleArgs;
@@ -57,6 +57,8 @@ enum BenchCommand {
     RequestCosts(RequestCostsArgs),
     /// Measure what the ticket of a waiting room costs the leader of three nodes
     TicketCosts(TicketCostsArgs),
+    /// Measure what large carts, long names, options, TLS and a follower add to the cost of a hold
+    HoldCosts(HoldCostsArgs),
     /// Send a crowd and scripts at a shop behind two doors, or compare a door with nginx
     #[command(args_conflicts_with_subcommands = true)]
     Door {
@@ -85,6 +87,7 @@ fn main() -> ExitCode {
         BenchCommand::Checkouts(args) => args.run(),
         BenchCommand::RequestCosts(args) => args.run(),
         BenchCommand::TicketCosts(args) => args.run(),
+        BenchCommand::HoldCosts(args) => args.run(),
         BenchCommand::Door { command: Some(command), .. } => command.run(),
         BenchCommand::Door { command: None, crowd } => crowd.run(),
     };

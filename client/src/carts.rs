@@ -12,6 +12,7 @@ use crate::client::Client;
 use crate::client::retry_loop::{NoFinalAnswer, outcome_about};
 use crate::error::Error;
 use crate::outcome::{CartResult, FailedItem, Itemised};
+use crate::request::hold::HoldSource;
 use crate::request::{Cart, HoldCall};
 use crate::retry_policy::{Attempts, Idempotency};
 
@@ -148,10 +149,11 @@ pub fn cart_result(cart: &Cart, answers: &[Answer]) -> Result<CartResult, Error>
 /// Appends all that the report of this refusal of a hold depends on. Returns `false`, and appends
 /// nothing, unless many carts can get the same report.
 #[inline]
-pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> bool {
+pub fn write_refusal_key(hold: &impl HoldSource, answers: &[Answer], key: &mut Vec<u8>) -> bool {
+    let waits = hold.head().waits;
     let shows_time = match answers[0].status() {
-        _ if answers[0].cart().is_some() || cart.items.is_empty() => return false,
-        _ if cart.waits && needs_item(&answers[0]) => return false,
+        _ if answers[0].cart().is_some() || hold.wanted().len() == 0 => return false,
+        _ if waits && needs_item(&answers[0]) => return false,
         Some(Status::NotOpen | Status::BadTicket) => true,
         Some(Status::Insufficient | Status::SoldOut | Status::LimitReached | Status::Closed) => {
             false
@@ -159,16 +161,16 @@ pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> 
         _ => return false,
     };
     let shown = |answer: &Answer| if shows_time { *answer } else { answer.without_position() };
-    key.push(cart.waits.into());
-    for (nth, (answer, (product, quantity))) in answers.iter().zip(&cart.items).enumerate() {
+    key.push(waits.into());
+    for (nth, (answer, item)) in answers.iter().zip(hold.wanted()).enumerate() {
         if nth == 0 || answer.is_failed_line() {
             key.extend_from_slice(shown(answer).as_bytes());
         }
         if answer.is_failed_line() {
-            let name = product.text().unwrap_or_default();
-            key.extend_from_slice(&[nth as u8, cart.asks_deal(nth).into(), name.len() as u8]);
-            key.extend_from_slice(quantity.as_bytes());
-            key.extend_from_slice(product.id().0.as_bytes());
+            let name = item.product.text().unwrap_or_default();
+            key.extend_from_slice(&[nth as u8, item.asks_deal.into(), name.len() as u8]);
+            key.extend_from_slice(item.quantity.as_bytes());
+            key.extend_from_slice(item.product.id().0.as_bytes());
             key.extend_from_slice(name.as_bytes());
         }
     }

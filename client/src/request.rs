@@ -2,6 +2,7 @@
 //! executes such a change at most once, however often it is sent.
 
 mod cart;
+pub(crate) mod hold;
 mod replacement;
 mod returns;
 mod stock;

@@ -7,8 +7,8 @@
 //! to run them.
 //!
 //! The targets are [`frame`], [`session`], [`ledger`], [`entry`], [`snapshot`], [`wal`],
-//! [`segments`], [`peer`], [`resp`], [`http_request`], and [`canary`], which must fail.
-//! They share these modules:
+//! [`segments`], [`peer`], [`resp`], [`http_request`], [`shop_frame`], and [`canary`], which must
+//! fail. They share these modules:
 //!
 //! - [`reference`](mod@reference): a simple implementation of the protocol, from its documentation
 //! - [`observed_ledger`]: a ledger whose output is checked after each entry
@@ -37,6 +37,7 @@ pub mod resp;
 pub mod script;
 pub mod segments;
 pub mod session;
+pub mod shop_frame;
 pub mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -46,7 +47,7 @@ pub mod wal;
 pub type TargetFunction = fn(&[u8]);
 
 /// The functions by name. A test compares the names with `targets.txt`.
-pub const TARGETS: [(&str, TargetFunction); 11] = [
+pub const TARGETS: [(&str, TargetFunction); 12] = [
     ("frame", frame::target),
     ("session", session::target),
     ("ledger", ledger::target),
@@ -57,5 +58,6 @@ pub const TARGETS: [(&str, TargetFunction); 11] = [
     ("peer", peer::target),
     ("resp", resp::target),
     ("http_request", http_request::target),
+    ("shop_frame", shop_frame::target),
     ("canary", canary::target),
 ];

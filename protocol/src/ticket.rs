@@ -157,8 +157,9 @@ impl FromStr for Ticket {
     type Err = TicketTextError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| TicketTextError::Ticket)?;
-        Self::read_from_bytes(&bytes).map_err(|_| TicketTextError::Ticket)
+        let mut bytes = [0; size_of::<Self>()];
+        let len = URL_SAFE_NO_PAD.decode_slice(text, &mut bytes).unwrap_or(0);
+        Self::read_from_bytes(&bytes[..len]).map_err(|_| TicketTextError::Ticket)
     }
 }
 

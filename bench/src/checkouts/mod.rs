@@ -9,6 +9,7 @@
 //! - `costs`: `sluice-bench request-costs`, which sends such holds to a single server, through
 //!   `redis_benchmark`
 //! - `ticket_costs`: `sluice-bench ticket-costs`, which sends them with and without a ticket
+//! - `hold_costs`: `sluice-bench hold-costs`, which sends holds of other shapes
 //!
 //! The programs are in `bench/shops`. Each row has new servers. Every second round reverses
 //! the order of the sides. A ratio is the median of the ratios of the rounds, and is shown with the
@@ -16,6 +17,7 @@
 
 mod chart;
 mod costs;
+mod hold_costs;
 mod plan;
 mod redis_benchmark;
 mod report;
@@ -30,6 +32,7 @@ use clap::{Args, value_parser};
 use tempfile::TempDir;
 
 pub use self::costs::RequestCostsArgs;
+pub use self::hold_costs::HoldCostsArgs;
 use self::plan::{CheckoutJob, CheckoutPeer, CheckoutPlan, ROWS};
 use self::report::{CheckoutRow, CheckoutsReport};
 use self::servers::{PRODUCTS, SluiceNodes, ValkeyNodes, valkey_version};
@@ -70,7 +73,7 @@ pub struct CheckoutsArgs {
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
     /// Draw the chart against this peer
-    #[arg(long, value_name = "PEER", default_value = "usual", requires = "svg")]
+    #[arg(long, value_name = "PEER", default_value = "durable", requires = "svg")]
     against: CheckoutPeer,
     /// Measure nothing, and show the report that an earlier run with --json has printed
     #[arg(long, value_name = "FILE", conflicts_with = "rows")]

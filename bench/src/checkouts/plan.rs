@@ -3,19 +3,21 @@
 use clap::ValueEnum;
 
 use self::CheckoutJob::{Buy, Rush, SoldOut};
-use self::CheckoutRuntime::{Java, Node, Python};
+use self::CheckoutRuntime::{Asyncio, Java, Node, Python};
 
-pub(super) const ROWS: [CheckoutPlan; 11] = [
+pub(super) const ROWS: [CheckoutPlan; 13] = [
     row(Rush, Node, 500, Some(2.0)),
-    row(Buy, Node, 500, Some(2.8)),
-    row(Buy, Node, 50, Some(1.5)),
-    row(Buy, Java, 500, Some(1.5)),
-    row(Buy, Python, 16, Some(1.0)),
-    row(Buy, Node, 1, Some(0.45)),
-    row(SoldOut, Node, 500, Some(2.0)),
-    row(SoldOut, Node, 50, Some(1.3)),
-    row(SoldOut, Java, 500, Some(1.5)),
-    row(SoldOut, Python, 16, Some(1.0)),
+    row(Buy, Node, 500, Some(4.0)),
+    row(Buy, Node, 50, Some(3.0)),
+    row(Buy, Java, 500, Some(4.0)),
+    row(Buy, Asyncio, 500, Some(2.0)),
+    row(Buy, Python, 16, None),
+    row(Buy, Node, 1, None),
+    row(SoldOut, Node, 500, Some(2.5)),
+    row(SoldOut, Node, 50, Some(1.5)),
+    row(SoldOut, Java, 500, Some(2.0)),
+    row(SoldOut, Asyncio, 500, Some(1.5)),
+    row(SoldOut, Python, 16, None),
     row(SoldOut, Node, 1, None),
 ];
 
@@ -42,6 +44,8 @@ pub(super) enum CheckoutPeer {
 enum CheckoutRuntime {
     Node,
     Java,
+    /// Python with tasks in one process.
+    Asyncio,
     /// A process for each caller.
     Python,
 }
@@ -51,7 +55,7 @@ pub(super) struct CheckoutPlan {
     pub(super) job: CheckoutJob,
     runtime: CheckoutRuntime,
     pub(super) callers: u16,
-    /// The least ratio to the usual peer.
+    /// The least ratio to the durable peer.
     pub(super) goal: Option<f64>,
 }
 
@@ -99,11 +103,12 @@ impl CheckoutPlan {
         format!("{}, {} {callers}", self.runtime_name(), self.callers)
     }
 
-    /// Only Node and Java have a client that sends batches to Valkey.
+    /// Separate processes cannot share a batch.
     pub(super) fn peers(self) -> &'static [CheckoutPeer] {
         match self.runtime {
             Node => &[CheckoutPeer::Durable, CheckoutPeer::Tuned, CheckoutPeer::Usual],
             Java => &[CheckoutPeer::Durable, CheckoutPeer::Usual],
+            Asyncio => &[CheckoutPeer::Durable],
             Python => &[CheckoutPeer::Usual],
         }
     }
@@ -119,7 +124,7 @@ impl CheckoutPlan {
     /// What the callers of the program can be.
     pub(super) fn forms(self) -> &'static [&'static str] {
         match self.runtime {
-            Node => &["tasks"],
+            Node | Asyncio => &["tasks"],
             Java => &["threads", "futures"],
             Python => &["processes"],
         }
@@ -134,6 +139,7 @@ impl CheckoutPlan {
         match self.runtime {
             Node => "Node",
             Java => "Java",
+            Asyncio => "asyncio",
             Python => "Python",
         }
     }

@@ -27,8 +27,8 @@ pub(super) struct CheckoutsReport {
 pub(super) struct CheckoutRow {
     row: String,
     goal: Option<f64>,
-    #[serde(flatten)]
-    usual: PeerComparison,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    usual: Option<PeerComparison>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tuned: Option<PeerComparison>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,7 +55,7 @@ impl CheckoutRow {
         Self {
             row: plan.name(),
             goal: plan.goal,
-            usual: compare(CheckoutPeer::Usual).expect("each row has the usual peer"),
+            usual: compare(CheckoutPeer::Usual),
             tuned: compare(CheckoutPeer::Tuned),
             durable: compare(CheckoutPeer::Durable),
         }
@@ -65,7 +65,7 @@ impl CheckoutRow {
         let mut lines = Vec::new();
         for &peer in CheckoutPeer::value_variants() {
             let Some(comparison) = self.against(peer) else { continue };
-            let goal = self.goal.filter(|_| peer == CheckoutPeer::Usual);
+            let goal = self.goal.filter(|_| peer == CheckoutPeer::Durable);
             lines.push(format!("{}, against the {} Valkey", self.row, peer.name()));
             lines.push(format_sample("sluice", &comparison.sluice));
             lines.push(format_sample("valkey", &comparison.valkey));
@@ -78,7 +78,7 @@ impl CheckoutRow {
         match peer {
             CheckoutPeer::Durable => self.durable.as_ref(),
             CheckoutPeer::Tuned => self.tuned.as_ref(),
-            CheckoutPeer::Usual => Some(&self.usual),
+            CheckoutPeer::Usual => self.usual.as_ref(),
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A program gets its own number, and then `sluice URLS`, or `valkey URL` and the digests of the
 //! scripts. For each line `FORM CALLERS SECONDS` of its input, it buys for this long. Those for
-//! Node and Java also take `durable URL`. That for Node also takes `tuned URL`, and the line
+//! Node, Java and asyncio take `durable URL`. That for Node also takes `tuned URL`, and the line
 //! `rush CALLERS BUYERS`.
 //!
 //! It prints the number of its buyers, how many have bought a unit, how many have given theirs up,
@@ -165,6 +165,6 @@ pub(super) fn wait_until_quiet(servers: &[ProcessStats]) {
     }
 }
 
-fn cpu_seconds(processes: &[ProcessStats]) -> f64 {
+pub(super) fn cpu_seconds(processes: &[ProcessStats]) -> f64 {
     processes.iter().filter_map(ProcessStats::cpu_seconds).sum()
 }

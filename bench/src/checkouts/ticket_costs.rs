@@ -1,12 +1,13 @@
 //! `sluice-bench ticket-costs`: the processor time of the leader of three nodes for a hold with the
-//! ticket of a room, and for one without. One caller sends short calls in batches to the HTTP port.
+//! ticket of a room, and for one without. One caller sends a shop's frames to the HTTP port.
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use sluice_client::{ClaimOutcome, Client, JoinLineOutcome, Ticket};
+use sluice_testkit::shop_frame::{MEDIA_TYPE, ShopFrame};
 use tokio::task::JoinSet;
 
 use super::servers::operate;
@@ -122,29 +123,34 @@ fn user(number: u32) -> String {
     format!("buyer-{number}@example.com")
 }
 
-fn batch(buyers: &[(u32, Option<Ticket>)], job: &str, product: &str) -> String {
-    let call = |(number, ticket): &(u32, Option<Ticket>)| {
-        let call = [json!("hold"), json!(format!("{}-{number}", &job[..4])), json!(user(*number))];
-        let options = ticket.map(|ticket| json!({ "ticket": ticket.to_string() }));
-        Value::from_iter(call.into_iter().chain([json!([product, 1])]).chain(options))
-    };
-    json!({ "calls": Value::from_iter(buyers.iter().map(call)) }).to_string()
+fn batch(buyers: &[(u32, Option<Ticket>)], job: &str, product: &str) -> ShopFrame {
+    let mut frame = ShopFrame::default();
+    for (number, ticket) in buyers {
+        let ticket = ticket.map(|ticket| ticket.to_string());
+        let option = ticket.as_deref().map(|ticket| ("ticket", ticket));
+        let cart = format!("{}-{number}", &job[..4]);
+        frame.hold(&cart, &user(*number), &[(product, 1)], option.as_slice());
+    }
+    frame
 }
 
-fn send(agent: &ureq::Agent, url: &str, body: &str, is_held: bool) -> Result<(), BenchError> {
-    let reply = agent.post(url).content_type("application/json").send(body);
-    let text = reply.and_then(|mut reply| reply.body_mut().read_to_string());
-    let text =
-        text.map_err(|error| BenchError::Protocol(format!("a batch has failed: {error}")))?;
-    let reply: Value = serde_json::from_str(&text).unwrap_or_default();
-    let is_expected = |answer: &Value| match answer["status"].as_str().or(answer[0].as_str()) {
-        Some("held" | "reserved") => is_held,
-        Some(_) => false,
-        None => !is_held && answer["code"] != "busy",
+fn send(
+    agent: &ureq::Agent,
+    url: &str,
+    frame: &ShopFrame,
+    is_held: bool,
+) -> Result<(), BenchError> {
+    let reply = agent.post(url).content_type(MEDIA_TYPE).send(&frame.bytes);
+    let body = reply.and_then(|mut reply| reply.body_mut().read_to_vec());
+    let body =
+        body.map_err(|error| BenchError::Protocol(format!("a frame has failed: {error}")))?;
+    let is_expected = |answer: &Value| match is_held {
+        true => answer["status"] == "reserved",
+        false => answer["code"] == "insufficient" || answer["code"] == "bad_ticket",
     };
-    match reply["answers"].as_array().is_some_and(|answers| answers.iter().all(is_expected)) {
-        true => Ok(()),
-        false => Err(BenchError::Protocol(format!("a batch has got {text}"))),
+    match frame.read_answers(&body).iter().find(|answer| !is_expected(answer)) {
+        None => Ok(()),
+        Some(answer) => Err(BenchError::Protocol(format!("a cart has got {answer}"))),
     }
 }
 

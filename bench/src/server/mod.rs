@@ -4,6 +4,7 @@
 //! Deliberately not here: the requests that are sent to them.
 
 pub mod cluster;
+pub(crate) mod prepared;
 pub mod redis;
 pub mod sluice;
 

@@ -1,4 +1,4 @@
-//! Runs `sluice-bench checkouts` and `request-costs`.
+//! Runs `sluice-bench checkouts`, `hold-costs` and `request-costs`.
 
 use crate::report::report_alone;
 
@@ -15,20 +15,16 @@ mod thorough {
         let command = "checkouts --rounds 3 --seconds 0.05 --warm-up 0.1 --buyers 50000 --valkey";
         let report = report_alone(&command.split(' ').chain([&*valkey]).collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 11);
+        assert_eq!(rows.len(), 13);
         let folder = tempfile::tempdir().unwrap();
         let [saved, chart] =
             ["saved", "chart"].map(|name| folder.path().join(name).display().to_string());
         std::fs::write(&saved, report.to_string()).unwrap();
 
-        // Only Node has the tuned peer, and only Node and Java have the durable one.
-        for (peer, count) in [("usual", 11), ("tuned", 7), ("durable", 9)] {
+        for (peer, count) in [("usual", 11), ("tuned", 7), ("durable", 11)] {
             report_alone(&["checkouts", "--saved", &saved, "--svg", &chart, "--against", peer]);
             let chart = std::fs::read_to_string(&chart).unwrap();
-            let comparisons: Vec<_> = match peer {
-                "usual" => rows.iter().collect(),
-                _ => rows.iter().filter_map(|row| row.get(peer)).collect(),
-            };
+            let comparisons: Vec<_> = rows.iter().filter_map(|row| row.get(peer)).collect();
             assert_eq!(comparisons.len(), count, "{peer}");
             assert_eq!(chart.matches(" ×<").count(), comparisons.len());
             for it in comparisons {
@@ -39,6 +35,15 @@ mod thorough {
                 assert!(chart.contains(&format!(">{ratio:.2} ×<")), "{it}");
             }
         }
+    }
+
+    #[test]
+    #[ignore = "needs pip, npm and Maven"]
+    fn each_shape_of_a_hold_gets_its_answers() {
+        let report = report_alone(&["hold-costs", "--rounds", "1", "--buyers", "2000"]);
+        let rows = report["rows"].as_array().unwrap();
+        assert_eq!(rows.len(), 8, "{report}");
+        assert!(rows.iter().all(|row| row["held"]["ratio"].as_f64() > Some(0.0)), "{report}");
     }
 
     #[test]

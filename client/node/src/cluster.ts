@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Endpoint } from "./endpoint.js";
@@ -10,8 +11,9 @@ import { Attempt, Lane } from "./lane.js";
 import { LeaderSearch } from "./leader_search.js";
 import { Nodes } from "./nodes.js";
 import type { Failure, Reply } from "./reply.js";
-import { duration, type LaneName, type Outgoing, Request } from "./request.js";
+import { duration, type LaneName, Request } from "./request.js";
 import { NAK, SHOW_RESERVATION } from "./routes.js";
+import type { Outgoing } from "./shop_call.js";
 import { secureContextOf } from "./tls.js";
 import { ofActiveSpan } from "./trace.js";
 import { STATUSES } from "./types.js";
@@ -77,17 +79,15 @@ export class Cluster {
     const search = new LeaderSearch((follower) => this.#probeOthers(follower));
     const nodes = (this.#nodes = new Nodes(endpoints, this.timeoutMs, attemptTimeoutMs, search));
     this.lanes = {
-      take: new Lane(nodes, true),
-      settle: new Lane(nodes, true),
-      ask: new Lane(nodes, true),
-      alone: new Lane(nodes, false),
-      wait: new Lane(nodes, false),
-      probe: new Lane(nodes, false),
+      hold: new Lane(nodes, "frames"),
+      pay: new Lane(nodes, "frames"),
+      take: new Lane(nodes, "batches"),
+      settle: new Lane(nodes, "batches"),
+      ask: new Lane(nodes, "batches"),
+      alone: new Lane(nodes, "singles"),
+      wait: new Lane(nodes, "singles"),
+      probe: new Lane(nodes, "singles"),
     };
-  }
-
-  get isWell(): boolean {
-    return !this.isClosed && this.#nodes.outage === undefined;
   }
 
   failFast({ id }: Outgoing): void {

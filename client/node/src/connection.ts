@@ -92,7 +92,7 @@ export class Connection {
     if (this.#order[0]) this.#addresses.noteFailure(this.#order[0]);
   }
 
-  ask(request: string): Promise<Response> {
+  ask(request: string | Uint8Array): Promise<Response> {
     return new Promise((resolve, reject) => {
       if (this.#socket.destroyed) return reject(new Error("the connection was closed"));
       this.#usableUntil = 0;

@@ -2,13 +2,16 @@ import type { SecureContext } from "node:tls";
 
 import { Addresses } from "./addresses.js";
 import { Connection } from "./connection.js";
-import { HoldGroup } from "./hold_group.js";
+import { readFrame } from "./frame_reader.js";
+import { writeFrame } from "./frame_writer.js";
+import { attemptHeaders } from "./given_up.js";
 import type { Response } from "./http.js";
 import { failureOfResponse } from "./proxy.js";
-import { decode, type Failure, type Reply } from "./reply.js";
-import { type Fields, hasBody, idempotencyKey, type LaneName, type Outgoing, type Request } from "./request.js";
-import { ShortCall } from "./short_calls.js";
+import { decode, decodeAnswer, type Failure, type Reply } from "./reply.js";
+import { type Fields, hasBody, idempotencyKey, type LaneName, type Request } from "./request.js";
+import { HOLD, type ShopCall } from "./shop_call.js";
 
+const SHOP_FRAME = "application/vnd.sluice.shop";
 /** After this time, an address that has refused a batch gets one again. */
 const BATCH_PAUSE_MS = 60_000;
 /** With these codes, a node refuses all calls of a batch, and not the batch. */
@@ -65,28 +68,42 @@ export class Endpoint {
     for (const connection of this.#idle.splice(0)) connection.fail("the client is closed");
   }
 
-  encodeAlone(request: Request, ofAttempt: string): string {
+  encodeAlone(request: Request): string {
     const { route, path, body, id, trace } = request;
-    const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : ofAttempt;
+    const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : "";
     const headers = trace ? `${key}traceparent: ${trace}\r\n` : key;
     return this.#encode(route.method, path, headers, hasBody(route) ? `{${body.slice(1)}}` : "");
   }
 
   /** With the lane, a load balancer can spare payments from its rate limit. */
-  encodeBatch(lane: LaneName, calls: readonly string[], ofAttempt: string): string {
-    return this.#encode("POST", "/v1/batch", `sluice-lane: ${lane}\r\n${ofAttempt}`, `{"calls":[${calls.join(",")}]}`);
+  encodeBatch(lane: LaneName, calls: readonly string[]): string {
+    return this.#encode("POST", "/v1/batch", `sluice-lane: ${lane}\r\n`, `{"calls":[${calls.join(",")}]}`);
   }
 
-  decode(response: Response, requests: readonly Outgoing[]): (Reply | Failure)[] {
+  encodeFrame(calls: readonly ShopCall[]): Uint8Array {
+    const frame = writeFrame(calls);
+    const lane = `sluice-lane: ${calls[0]!.route === HOLD ? "take" : "settle"}\r\n`;
+    const headers = `${lane}${attemptHeaders(calls)}content-type: ${SHOP_FRAME}\r\ncontent-length: ${frame.length}\r\n`;
+    return Buffer.from(this.#encode("POST", "/v1/batch", headers, "") + frame, "latin1");
+  }
+
+  decodeFrame(response: Response, calls: readonly ShopCall[]): (Reply | Failure)[] {
+    if (response.code === 200) return readFrame(response.body, calls) ?? calls.map(() => failureOfResponse(response));
+    const document = parse(response.body);
+    return calls.map((call) => decode(response.code, document, call) ?? failureOfResponse(response));
+  }
+
+  decode(response: Response, requests: readonly Request[]): (Reply | Failure)[] {
     const { code } = response;
     const document = parse(response.body);
     if (requests.length > 1 && code === 200) {
-      return decodeBatch(document?.answers, requests, response);
+      const answers: unknown = document?.answers;
+      const isWhole = Array.isArray(answers) && answers.length === requests.length;
+      return requests.map((it, index) => (isWhole && decodeAnswer(answers[index], it)) || failureOfResponse(response));
     }
     const problem = typeof document?.status === "number" ? document.code : undefined;
     const isRefused = code >= 400 && code < 500 && code !== 429;
-    const isGroup = requests[0] instanceof HoldGroup;
-    if ((requests.length > 1 || isGroup) && isRefused && !REFUSALS_OF_CALLS.includes(problem)) {
+    if (requests.length > 1 && isRefused && !REFUSALS_OF_CALLS.includes(problem)) {
       this.#batchesFrom = performance.now() + BATCH_PAUSE_MS;
       return requests.map(() => ({ cause: `a proxy has answered a batch with HTTP ${code}`, wasSent: true }));
     }
@@ -99,28 +116,9 @@ export class Endpoint {
   }
 }
 
-function decodeBatch(answers: unknown, requests: readonly Outgoing[], response: Response): (Reply | Failure)[] {
-  if (!Array.isArray(answers) || answers.length !== requests.length) return requests.map(() => failureOfResponse(response));
-  const results: (Reply | Failure)[] = [];
-  for (const request of requests) results.push(decodeAnswer(answers, results.length, results, request) ?? failureOfResponse(response));
-  return results;
-}
-
-/** The answer to a short call can be the index of an equal refusal, whose result it then shares, or an array. */
-export function decodeAnswer(answers: readonly unknown[], index: number, earlier: readonly (Reply | Failure)[], request: Outgoing): Reply | Failure | undefined {
-  const answer = answers[index];
-  const isShort = request instanceof ShortCall;
-  if (isShort && typeof answer === "number") {
-    return typeof (answers[answer] as Fields | null | undefined)?.status === "number" ? earlier[answer] : undefined;
-  }
-  const document = isShort && Array.isArray(answer) ? request.expand(answer) : (answer as Fields | null);
-  // The `status` of a problem is its HTTP status.
-  return decode(typeof document?.status === "number" ? document.status : 200, document, request);
-}
-
-function parse(body: string): Fields | null {
+function parse(body: Buffer): Fields | null {
   try {
-    return JSON.parse(body) as Fields | null;
+    return JSON.parse(body.toString()) as Fields | null;
   } catch {
     return null;
   }

@@ -5,10 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 
-import { HoldGroup } from "./hold_group.js";
-import type { Outgoing } from "./request.js";
-import { HOLD_CART } from "./routes.js";
-import { ShortCall } from "./short_calls.js";
+import { HOLD, type Outgoing, ShopCall } from "./shop_call.js";
 
 const CARTS_MAX = 10_000;
 const ATTEMPTS_MAX = 32;
@@ -20,31 +17,25 @@ const unanswered = new Map<string, string[]>();
 let start = "";
 let count = 0;
 
-/** Call this when the requests leave together. */
-export function attemptHeaders(attempts: readonly { request: Outgoing }[]): string {
-  let attempt = "";
+/** Call this when the calls leave together. */
+export function attemptHeaders(holds: readonly ShopCall[]): string {
+  if (holds[0]!.route !== HOLD) return "";
+  const attempt = nextNumber();
   let givenUp: Set<string> | undefined;
-  for (const { request: hold } of attempts) {
-    if (hold instanceof HoldGroup) hold.attempt = attempt ||= nextNumber();
-    if (hold.route !== HOLD_CART || !(hold instanceof ShortCall)) continue;
-    hold.attempt = attempt ||= nextNumber();
+  for (const hold of holds) {
+    hold.attempt = attempt;
     if (unanswered.size > 0) {
       hold.givenUp ??= unanswered.get(hold.subject);
       unanswered.delete(hold.subject);
     }
     if (hold.givenUp) for (const number of hold.givenUp) (givenUp ??= new Set()).add(number);
   }
-  const header = attempt && `sluice-attempt: ${attempt}\r\n`;
+  const header = `sluice-attempt: ${attempt}\r\n`;
   return givenUp ? `${header}sluice-given-up: ${[...givenUp].join(",")}\r\n` : header;
 }
 
-/** Whether the next request for this cart must give attempts up. */
-export function hasGivenUp(cart: string): boolean {
-  return unanswered.size > 0 && unanswered.has(cart);
-}
-
 export function noteFailure(hold: Outgoing, wasSent: boolean): void {
-  if (!(hold instanceof ShortCall) || !hold.attempt) return;
+  if (!(hold instanceof ShopCall) || !hold.attempt) return;
   const attempts = [...(hold.givenUp ?? []), ...(wasSent ? [hold.attempt] : [])];
   hold.attempt = "";
   hold.givenUp = undefined;

@@ -5,13 +5,14 @@ const RESPONSE_BYTES_MAX = 16 << 20;
 const LINE_BYTES_MAX = 64 << 10;
 const NOT_HTTP = "the response is not HTTP: check port and scheme";
 const USUAL_HEAD = new RegExp(
-  "^HTTP/1\\.1 200 OK\r\ncontent-type: application/json\r\ncache-control: no-store\r\n" +
+  "^HTTP/1\\.1 200 OK\r\ncontent-type: [\\w/.]+\r\ncache-control: no-store\r\n" +
     "(?:sluice-leader: (\\w+)\r\n)?content-length: (\\d+)\r\ndate: [ -~]*\r\n\r\n",
 );
+const USUAL_HEAD_BYTES_MAX = 256;
 
 export interface Response {
   readonly code: number;
-  readonly body: string;
+  readonly body: Buffer;
   readonly keepsAlive: boolean;
   /** `self`, or the id of another node. */
   readonly leader: string | undefined;
@@ -19,10 +20,9 @@ export interface Response {
 
 /** Reads a success that has come directly from a node, in one piece. It needs no `ResponseParser`. */
 export function readUsual(buffer: Buffer, length: number): Response | undefined {
-  const text = buffer.toString("utf8", 0, length);
-  const head = USUAL_HEAD.exec(text);
+  const head = USUAL_HEAD.exec(buffer.toString("latin1", 0, Math.min(length, USUAL_HEAD_BYTES_MAX)));
   if (!head || head[0].length + Number(head[2]) !== length) return undefined;
-  return { code: 200, body: text.slice(head[0].length), keepsAlive: true, leader: head[1] };
+  return { code: 200, body: Buffer.copyBytesFrom(buffer, head[0].length, length - head[0].length), keepsAlive: true, leader: head[1] };
 }
 
 type Reading<T> = Generator<undefined, T, undefined>;
@@ -67,7 +67,7 @@ export class ResponseParser {
     const closes = start[1] === "0" || /\r\nconnection:[^\r]*close/.test(head);
     return {
       code,
-      body: join(parts).toString(),
+      body: join(parts),
       keepsAlive: !closes && !this.#isClosed && this.#left() === 0,
       leader: /\r\nsluice-leader:[ \t]*(\w+)/.exec(head)?.[1],
     };

@@ -1,4 +1,4 @@
-import { KeySet, slotOf } from "./key_set.js";
+import { KeySet } from "./key_set.js";
 import { type Terms, Turn } from "./waiting.js";
 
 /** What a call waits for, at the index of each key that has an earlier call. */
@@ -21,28 +21,23 @@ export class IdOrder {
   }
 
   leave(keys: readonly string[], turns: Turns | undefined): void {
-    for (let index = 0; index < keys.length; index++) this.leaveOne(keys[index]!, turns?.[index]);
-  }
-
-  /** Returns false, and does nothing, if the call would have to wait. */
-  enterIfFree(key: string, slot = slotOf(key)): boolean {
-    return this.#running.add(key, slot);
+    for (let index = 0; index < keys.length; index++) this.#leave(keys[index]!, turns?.[index]);
   }
 
   #enter(key: string, terms: Terms): Turn | undefined {
-    if (this.enterIfFree(key)) return undefined;
+    if (this.#running.add(key)) return undefined;
     const turn = new Turn(terms);
     this.#later.getOrInsert(key, []).push(turn);
     return turn;
   }
 
-  leaveOne(key: string, turn: Turn | undefined, slot = slotOf(key)): void {
+  #leave(key: string, turn: Turn | undefined): void {
     if (turn && !turn.hasCome) return turn.giveUp();
     const later = this.#later.size > 0 ? this.#later.get(key) : undefined;
     let next = later?.shift();
     while (next?.isDone) next = later?.shift();
     if (next) return next.come();
-    this.#running.delete(key, slot);
+    this.#running.delete(key);
     if (later) this.#later.delete(key);
   }
 }

@@ -10,7 +10,8 @@ export class KeySet {
   readonly #spills = new Uint32Array(SLOTS);
 
   /** Returns false if it has the key already. */
-  add(key: string, slot: number): boolean {
+  add(key: string): boolean {
+    const slot = slotOf(key);
     const other = this.#slots[slot];
     if (other === key || (this.#spills[slot]! > 0 && this.#spilled.has(key))) return false;
     if (other === undefined) {
@@ -22,15 +23,17 @@ export class KeySet {
     return true;
   }
 
-  delete(key: string, slot: number): void {
+  delete(key: string): void {
+    const slot = slotOf(key);
     if (this.#slots[slot] === key) this.#slots[slot] = undefined;
     else if (this.#spilled.delete(key)) this.#spills[slot]!--;
   }
 }
 
-/** It needs no secret: keys with one slot only cost what a `Set` costs. */
-export function slotOf(key: string): number {
-  let hash = 0;
-  for (let index = 0; index < key.length; index++) hash = (Math.imul(hash, 31) + key.charCodeAt(index)) | 0;
+/** The names of a shop differ at their start or their end. Keys with one slot only cost what a `Set` costs. */
+function slotOf(key: string): number {
+  const { length } = key;
+  let hash = length > 1 ? key.charCodeAt(0) + 31 * key.charCodeAt(1) : 0;
+  for (let index = Math.max(0, length - 4); index < length; index++) hash = (Math.imul(hash, 31) + key.charCodeAt(index)) | 0;
   return Math.imul(hash, 0x9e3779b1) >>> 19;
 }

@@ -6,12 +6,12 @@
 import { Alarm } from "./alarm.js";
 import type { Connection } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
-import { attemptHeaders } from "./given_up.js";
-import { HoldGroup } from "./hold_group.js";
+import type { Response } from "./http.js";
 import type { Nodes } from "./nodes.js";
 import { failureOfError } from "./proxy.js";
 import type { Failure, Reply } from "./reply.js";
-import type { Outgoing } from "./request.js";
+import type { Request } from "./request.js";
+import type { Outgoing, ShopCall } from "./shop_call.js";
 import { expire, GRACE_MS, type Terms, waitsOf } from "./waiting.js";
 
 /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
@@ -20,18 +20,18 @@ const BATCHES_MAX = 4;
 const SINGLES_MAX = 256;
 /** The limit of the server, and a length that fits into the usual buffer of a load balancer. */
 const BATCH_CALLS_MAX = 256;
-export const BATCH_LENGTH_MAX = 14_000;
+const BATCH_LENGTH_MAX = 14_000;
 /** An idle lane sends this many attempts at once. The node works on them while other callers run. */
 const EARLY_BATCH = 24;
 /** The same for a cluster, where each further batch costs a sync on every node. */
 const EARLY_BATCH_IN_CLUSTER = 96;
+/** Beside other requests, this many leave at once. */
+const FULL_BATCH = 170;
 /**
  * A call that has only this share of its timeout left stays in the client. In an overload, each call
  * would otherwise leave too late for its answer, and so have an unknown outcome.
  */
 const TIME_LEFT_MIN = 0.1;
-/** Fewer calls in a request are no rush. */
-const RUSH_CALLS_MIN = 8;
 /** For this many attempts that wait, two checks of the deadlines are one more millisecond apart. */
 const CHECKS_PER_MS = 2000;
 
@@ -41,7 +41,7 @@ export class Attempt {
   stage: "queued" | "connecting" | "sent" = "queued";
   /** The index of the node. Default: the one that is preferred when the attempt leaves. */
   node: number | undefined = undefined;
-  /** The form in a batch. */
+  /** The form in a batch of JSON. */
   call = "";
   next: Attempt | undefined = undefined;
   /** Closes the connection of a probe or a long poll. An open poll would take events that nobody gets. */
@@ -103,8 +103,6 @@ class Queue {
 export class Lane {
   /** The calls that have begun and not ended. */
   calls = 0;
-  /** Whether the last request had many calls, and most were refused. */
-  isInRush = false;
   readonly #firstAttempts = new Queue();
   readonly #laterAttempts = new Queue();
   #waiting = 0;
@@ -117,7 +115,7 @@ export class Lane {
 
   constructor(
     private readonly nodes: Nodes,
-    private readonly isBatched: boolean,
+    private readonly form: "frames" | "batches" | "singles",
   ) {}
 
   send(attempt: Attempt): void {
@@ -126,21 +124,8 @@ export class Lane {
     this.#alarm.set(attempt.terms.deadline + GRACE_MS);
     const isLarge = ++this.#waiting >= (this.nodes.isCluster ? EARLY_BATCH_IN_CLUSTER : EARLY_BATCH);
     const isReady = isLarge || !this.#wasCrowded;
-    if (isReady && this.#flights.length === 0) this.#flush();
+    if (this.#flights.length === 0 ? isReady : this.#waiting === FULL_BATCH) this.#flush();
     else this.#planFlush();
-  }
-
-  /** The attempt of a `HoldGroup` is a whole batch, and so waits for no others. */
-  sendGroup(attempt: Attempt): void {
-    this.#firstAttempts.push(attempt);
-    this.#alarm.set(attempt.terms.deadline + GRACE_MS);
-    this.#waiting++;
-    this.#flush();
-  }
-
-  noteRefusals(refusals: number, calls: number): void {
-    // A small batch can be the rest of a large one.
-    if (calls >= RUSH_CALLS_MIN || this.#flights.length === 0) this.isInRush = refusals >= RUSH_CALLS_MIN && 2 * refusals > calls;
   }
 
   #planFlush(): void {
@@ -154,7 +139,8 @@ export class Lane {
 
   #flush(): void {
     while (this.#waiting > 0) {
-      const makesBatches = this.isBatched && this.nodes.endpoints[this.nodes.preferred]!.takesBatches();
+      const { form, nodes } = this;
+      const makesBatches = form === "frames" || (form === "batches" && nodes.endpoints[nodes.preferred]!.takesBatches());
       if (this.#flights.length >= (makesBatches ? BATCHES_MAX : SINGLES_MAX)) return;
       const now = performance.now();
       const attempts = this.#board(makesBatches ? Math.min(this.#waiting, BATCH_CALLS_MAX) : 1, now);
@@ -171,9 +157,8 @@ export class Lane {
       const { deadline, timeoutMs } = attempt.terms;
       if (attempt.isFirst && deadline - now < TIME_LEFT_MIN * timeoutMs) attempt.giveUp();
       if (!attempt.isDone) {
-        const isGroup = attempt.request instanceof HoldGroup;
-        if (callsMax > 1 && !isGroup) attempt.call = attempt.request.asCall();
-        length += isGroup ? Infinity : attempt.call.length;
+        if (this.form === "frames") length += (attempt.request as ShopCall).length;
+        else if (callsMax > 1) length += (attempt.call = (attempt.request as Request).asCall()).length;
         if (attempts.length > 0 && length > BATCH_LENGTH_MAX) break;
         attempt.stage = "connecting";
         attempts.push(attempt);
@@ -192,7 +177,7 @@ export class Lane {
     let results: (Reply | Failure)[] = [];
     let connection: Connection | undefined;
     let leader: string | undefined;
-    this.#wasCrowded = this.#flights.length > 0 || attempts.length > 1 || request instanceof HoldGroup;
+    this.#wasCrowded = this.#flights.length > 0 || attempts.length > 1;
     this.#flights.push(boarded);
     try {
       connection = endpoint.connection(now);
@@ -203,8 +188,8 @@ export class Lane {
         attempts = attempts.filter((attempt) => !attempt.isDone);
       }
       if (attempts.length > 0) {
-        const response = await connection.ask(depart(endpoint, attempts));
-        results = endpoint.decode(response, attempts.map((attempt) => attempt.request));
+        const response = await connection.ask(this.#depart(endpoint, attempts));
+        results = this.#decode(endpoint, response, attempts);
         leader = response.leader;
       }
     } catch (error) {
@@ -217,6 +202,20 @@ export class Lane {
     this.#land(node, attempts, results);
     if (leader && "answer" in results[0]!) this.nodes.noteLeader(request.route, node, leader);
     if (this.#waiting > 0) this.#planFlush();
+  }
+
+  /** From now on, the attempts count as sent. */
+  #depart(endpoint: Endpoint, attempts: readonly Attempt[]): string | Uint8Array {
+    for (const attempt of attempts) attempt.stage = "sent";
+    if (this.form === "frames") return endpoint.encodeFrame(attempts.map(({ request }) => request as ShopCall));
+    const request = attempts[0]!.request as Request;
+    if (attempts.length === 1) return endpoint.encodeAlone(request);
+    return endpoint.encodeBatch(request.route.lane, attempts.map(({ call }) => call));
+  }
+
+  #decode(endpoint: Endpoint, response: Response, attempts: readonly Attempt[]): (Reply | Failure)[] {
+    const requests = attempts.map(({ request }) => request);
+    return this.form === "frames" ? endpoint.decodeFrame(response, requests as ShopCall[]) : endpoint.decode(response, requests as Request[]);
   }
 
   #checkDeadlines(): void {
@@ -234,29 +233,16 @@ export class Lane {
   }
 
   #land(node: number, attempts: readonly Attempt[], results: readonly (Reply | Failure)[]): void {
-    let refusals = 0;
     for (let index = 0; index < attempts.length; index++) {
       const attempt = attempts[index]!;
       const result = results[index]!;
       if ("answer" in result) {
         this.nodes.outage = undefined;
         attempt.finish(result);
-        if (result.refusal) refusals++;
       } else {
         this.nodes.moveFrom(node);
         attempt.finish({ ...result, cause: `${this.nodes.endpoints[node]!.name}: ${result.cause}` });
       }
     }
-    if (!(attempts[0]?.request instanceof HoldGroup)) this.noteRefusals(refusals, attempts.length);
   }
-}
-
-/** From now on, the attempts count as sent. */
-function depart(endpoint: Endpoint, attempts: readonly Attempt[]): string {
-  for (const attempt of attempts) attempt.stage = "sent";
-  const { request } = attempts[0]!;
-  const headers = attemptHeaders(attempts);
-  if (request instanceof HoldGroup) return endpoint.encodeBatch(request.route.lane, [request.asCall()], headers);
-  if (attempts.length === 1) return endpoint.encodeAlone(request.alone(), headers);
-  return endpoint.encodeBatch(request.route.lane, attempts.map(({ call }) => call), headers);
 }

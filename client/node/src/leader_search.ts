@@ -32,5 +32,5 @@ export class LeaderSearch {
 
 /** With other calls, a follower relieves the leader. Their account may not be allowed to probe. */
 function isOfCheckout({ lane, path }: Route): boolean {
-  return lane === "take" || (lane === "settle" && !path.includes("{group}"));
+  return lane === "hold" || lane === "pay" || lane === "take" || (lane === "settle" && !path.includes("{group}"));
 }

@@ -5,9 +5,8 @@ import { OutcomeUnknownError, RejectedError } from "./errors.js";
 import { keyOf, type Turns } from "./id_order.js";
 import { Attempt, type Lane } from "./lane.js";
 import type { Failure, Reply } from "./reply.js";
-import { type CallOptions, duration, type Fields, type Outgoing, Request, type Route } from "./request.js";
-import { HOLD_CART } from "./routes.js";
-import { refusesTag } from "./short_calls.js";
+import { type CallOptions, duration, type Fields, Request, type Route } from "./request.js";
+import { HOLD, type Outgoing, refusesTag } from "./shop_call.js";
 import { checked } from "./trace.js";
 import { STATUSES, type Status } from "./types.js";
 import { type Terms, Turn } from "./waiting.js";
@@ -20,6 +19,9 @@ const OUTCOMES = new Set(STATUSES.filter((it) => !DENIED.includes(it) && !BAD.in
 /** A hold follows this many tags at once. Then other calls race for its cart, and it pauses for a random time. */
 const PROMPT_TAGS = 4;
 const TAG_PAUSE_MS_MAX = 25;
+
+/** Makes the result of a call from its reply. */
+export type Reader<T> = (reply: Reply, request: Outgoing) => T;
 
 /** Makes a call of a `Client`. A wrong argument throws at once. */
 export function call(
@@ -41,14 +43,14 @@ export function send<T>(
   request: Outgoing,
   keys: readonly string[],
   options: CallOptions,
-  read: (reply: Reply) => T,
+  read: Reader<T>,
 ): Promise<T> {
   const { route } = request;
   request.trace = checked(options.traceparent ?? cluster.trace());
   const timeoutMs = duration("timeoutMs", options.timeoutMs ?? cluster.timeoutMs);
   const terms = termsOf(timeoutMs, options.signal, request.waitMs);
   const isOwnId = route.takesId && !request.id;
-  if (isOwnId) request.id = cluster.ids.next();
+  if (isOwnId) (request as Request).id = cluster.ids.next();
   cluster.failFast(request);
   const lane = cluster.lanes[route.lane];
   if (terms.signal?.aborted) throw unavailable("the call was aborted", request.id);
@@ -56,28 +58,6 @@ export function send<T>(
     throw unavailable(`${lane.calls} calls already wait, see callsMax`, request.id);
   }
   return new Promise((resolve) => new Call(cluster, lane, request, keys, terms, isOwnId, read, resolve).start());
-}
-
-/** Goes on with a call that counts in its lane, has its keys, and has made its first attempt. */
-export function resume<T>(
-  cluster: Cluster,
-  prepare: () => Outgoing,
-  keys: readonly string[],
-  terms: Terms,
-  resultOf: (request: Outgoing) => Reply | Failure,
-  read: (reply: Reply) => T,
-  resolve: (result: T | Promise<T>) => void,
-): void {
-  const lane = cluster.lanes.take;
-  let request: Outgoing;
-  try {
-    request = prepare();
-  } catch (error) {
-    lane.calls--;
-    cluster.idOrder.leave(keys, undefined);
-    return resolve(Promise.reject(error as Error));
-  }
-  new Call(cluster, lane, request, keys, terms, false, read, resolve).receive(resultOf(request));
 }
 
 /** Waits for the earlier calls with its keys, and then goes to its lane. Most calls cost only the promise of their caller. */
@@ -91,7 +71,7 @@ class Call<T> {
     private keys: readonly string[],
     private readonly terms: Terms,
     private readonly isOwnId: boolean,
-    private readonly read: (reply: Reply) => T,
+    private readonly read: Reader<T>,
     private readonly resolve: (result: T | Promise<T>) => void,
   ) {}
 
@@ -137,7 +117,7 @@ class Call<T> {
 
   private succeed(reply: Reply): void {
     try {
-      this.end(this.read(reply));
+      this.end(this.read(reply, this.request));
     } catch (error) {
       this.fail(error);
     }
@@ -164,12 +144,12 @@ async function finish(
   let reply = await ask(cluster, request, terms, first);
   // Such an answer has corrected the clock.
   if (isOwnId && (reply.answer.status === "too_old" || reply.answer.field === "id_time_ms")) {
-    request.id = cluster.ids.next();
+    (request as Request).id = cluster.ids.next();
     const again = termsOf(terms.timeoutMs, terms.signal);
     reply = await ask(cluster, request, again, await cluster.attempt(request, again));
   }
   const { answer } = reply;
-  if (answer.status === "full" && request.route === HOLD_CART) return reply;
+  if (answer.status === "full" && request.route === HOLD) return reply;
   if (DENIED.includes(answer.status) || BAD.includes(answer.status)) throw new RejectedError(answer);
   return reply;
 }

@@ -14,7 +14,7 @@ const TLS_REFUSAL = /alert.*(certificate|unknown.ca|handshake.failure)/i;
 
 /** For a response that is not from Sluice. */
 export function failureOfResponse({ code, body }: Response): Failure {
-  const title = TITLE.exec(body)?.[1];
+  const title = TITLE.exec(body.toString())?.[1];
   const status = title ? `HTTP ${code} (${title})` : `HTTP ${code}`;
   if (code >= 300 && code < 500 && !TEMPORARY.includes(code)) {
     return { cause: `a proxy has refused the request with ${status}`, wasSent: true, isRefusal: true };

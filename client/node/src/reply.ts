@@ -1,13 +1,17 @@
 // How an attempt ends, and what a document of the server means.
 
-import type { Fields, Outgoing } from "./request.js";
-import type { Refused } from "./shop_results.js";
+import type { Fields } from "./request.js";
 import { SHAPES } from "./shapes.js";
+import type { Outgoing } from "./shop_call.js";
+import type { Held, Refused, Sold } from "./shop_results.js";
 import type { Answer, Status } from "./types.js";
 
 /** The frequent replies to a `Shop` share these answers. */
-const SHOP_SUCCESSES = bareAnswers(true, ["reserved", "sold"]);
-const SHOP_REFUSALS = bareAnswers(false, ["insufficient", "sold_out", "limit_reached", "not_open", "closed", "bad_ticket"]);
+const HELD: Answer = { status: "reserved", ok: true, id: "" };
+const SOLD: Answer = { status: "sold", ok: true, id: "" };
+const FREQUENT_REFUSALS: Status[] = ["insufficient", "sold_out", "limit_reached", "not_open", "closed", "bad_ticket"];
+const SHOP_REFUSALS = new Map<string, Answer>(FREQUENT_REFUSALS.map((status) => [status, { status, ok: false, id: "" }]));
+const NO_DOCUMENT: Fields = {};
 
 export interface Reply {
   /** The HTTP status. */
@@ -16,8 +20,16 @@ export interface Reply {
   readonly document: Fields;
   /** Whether an earlier copy of the request may have arrived, or may still arrive. */
   inDoubt: boolean;
+  /** The result for a `Shop`, if the answer is no document. */
+  readonly success: Held | Sold | undefined;
   /** What a `Shop` has made of it, if it is a refusal. */
-  refusal?: Refused | undefined;
+  refusal: RefusalPattern | undefined;
+}
+
+/** A refusal that many holds can get. Their product stands between the parts of its message. */
+export interface RefusalPattern {
+  readonly refused: Refused;
+  readonly messageParts: readonly string[];
 }
 
 /** An attempt without an answer. */
@@ -40,8 +52,8 @@ export function decode(code: number, json: unknown, request: Outgoing): Reply | 
     const status = code === 200 ? document.status : document.code;
     // The error of a gateway can also have a code, such as `expired`.
     if (typeof status !== "string" || (code !== 200 && typeof document.status !== "number")) return undefined;
-    const bare = request.isOfShop && code < 500 && (code === 200 ? SHOP_SUCCESSES : SHOP_REFUSALS).get(status);
-    if (bare) return { code, answer: bare, document, inDoubt: false, refusal: undefined };
+    const bare = request.isOfShop && code === 409 && SHOP_REFUSALS.get(status);
+    if (bare) return replyOf(code, bare, document);
     const fields = convert("Answer", code === 200 && request.route.isView ? {} : document);
     fields.status = status;
     fields.ok = code === 200 && status !== "queueing";
@@ -50,12 +62,22 @@ export function decode(code: number, json: unknown, request: Outgoing): Reply | 
   } catch {
     return undefined;
   }
-  if (code < 500) return { code, answer, document, inDoubt: false };
+  if (code < 500) return replyOf(code, answer, document);
   return { cause: `${answer.detail}`, wasSent: true, retryAfterMs: answer.retryAfterMs };
 }
 
-function bareAnswers(ok: boolean, statuses: Status[]): Map<string, Answer> {
-  return new Map(statuses.map((status) => [status, { status, ok, id: "" }]));
+/** The same for a document in a batch or a frame, where the `status` of a problem is its HTTP status. */
+export function decodeAnswer(json: unknown, request: Outgoing): Reply | Failure | undefined {
+  const status = (json as Fields | null)?.status;
+  return decode(typeof status === "number" ? status : 200, json, request);
+}
+
+export function success(result: Held | Sold): Reply {
+  return replyOf(200, result.kind === "held" ? HELD : SOLD, NO_DOCUMENT, result);
+}
+
+function replyOf(code: number, answer: Answer, document: Fields, result?: Held | Sold): Reply {
+  return { code, answer, document, inDoubt: false, success: result, refusal: undefined };
 }
 
 /** Gives the fields of a document the names and the types of a record. Unknown ones stay. */

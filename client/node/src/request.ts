@@ -19,8 +19,8 @@ export interface CallOptions {
 
 export type Fields = Record<string, unknown>;
 
-/** A call waits only behind those of its own lane. */
-export type LaneName = "take" | "settle" | "ask" | "alone" | "wait" | "probe";
+/** A call waits only behind those of its own lane. The first two send frames. */
+export type LaneName = "hold" | "pay" | "take" | "settle" | "ask" | "alone" | "wait" | "probe";
 
 export interface Route {
   readonly operation: string;
@@ -42,23 +42,8 @@ const SAFE_SEGMENT = /^(?!\.\.?$)[\w.:@-]+$/;
 /** JSON escapes none of these characters. */
 const PLAIN_TEXT = /^[ !#-[\]-~]*$/;
 
-/** What each attempt of a call sends. */
-export interface Outgoing {
-  readonly route: Route;
-  id: string;
-  trace: string;
-  /** How long the server may wait for events. It adds to the timeouts. */
-  readonly waitMs: number;
-  /** A `Shop` reads the document of the reply itself. */
-  readonly isOfShop: boolean;
-  /** The form in a batch. */
-  asCall(): string;
-  /** The form on its own route. */
-  alone(): Request;
-}
-
 /** A call with named fields. A value that cannot be sent throws an error here. */
-export class Request implements Outgoing {
+export class Request {
   id = "";
   /** With the query. */
   path: string;
@@ -67,6 +52,7 @@ export class Request implements Outgoing {
   /** These two are members of a JSON object, each with a comma before it. */
   body = "";
   private inPath = "";
+  /** A `Shop` reads the document of the reply itself. */
   isOfShop = false;
 
   constructor(
@@ -83,10 +69,7 @@ export class Request implements Outgoing {
     }
   }
 
-  alone(): this {
-    return this;
-  }
-
+  /** The form in a batch. */
   asCall(): string {
     const id = this.route.takesId ? `,"id":${quoted(this.id)}` : "";
     const trace = this.trace && `,"traceparent":"${this.trace}"`;
@@ -125,27 +108,17 @@ export function duration(name: string, ms: number): number {
   throw new RangeError(`${name} must be a positive number, and at most a day`);
 }
 
-/** Returns the JSON of a name that must not be empty. */
-export function textJson(name: string, value: unknown): string {
-  return isPlain(value) ? `"${value}"` : JSON.stringify(textOf(name, value));
+/** Returns a value that is no list as a text. */
+export function valueText(name: string, value: unknown): string {
+  return value === "" || typeof value === "boolean" ? String(value) : textOf(name, value);
 }
 
-/** Whether it is a text that is not empty, and needs no escapes. */
-export function isPlain(value: unknown): value is string {
-  return typeof value === "string" && value !== "" && PLAIN_TEXT.test(value);
+/** The name of an option as the server spells it. */
+export function parameterOf(name: string): string {
+  return spellingOf(name).parameter;
 }
 
-/** Returns the options for the server as members of a JSON object, each with a comma before it. */
-export function optionsJson(options: Fields): string {
-  let members = "";
-  for (const name in options) {
-    const value = options[name];
-    if (value !== undefined && !isForClient(name)) members += spellingOf(name).member + json(name, value);
-  }
-  return members;
-}
-
-function isForClient(option: string): boolean {
+export function isForClient(option: string): boolean {
   return option === "timeoutMs" || option === "signal" || option === "traceparent";
 }
 
@@ -183,7 +156,7 @@ function quoted(text: string): string {
   return PLAIN_TEXT.test(text) ? `"${text}"` : JSON.stringify(text);
 }
 
-export function json(name: string, value: unknown): string {
+function json(name: string, value: unknown): string {
   if (typeof value === "string" && PLAIN_TEXT.test(value)) return `"${value}"`;
   if (typeof value === "number" && Number.isSafeInteger(value)) return `${value}`;
   if (typeof value !== "object" || value === null) {
@@ -223,8 +196,9 @@ function exact(name: string, value: unknown): unknown {
   return typeof value === "bigint" ? value.toString() : value;
 }
 
-function textOf(name: string, value: unknown): string {
+export function textOf(name: string, value: unknown): string {
   const text = exact(name, value);
-  if (typeof text === "number" || (typeof text === "string" && text !== "")) return String(text);
+  if (typeof text === "string" && text !== "") return text;
+  if (typeof text === "number") return `${text}`;
   throw new TypeError(`${name} must be a text that is not empty`);
 }

@@ -4,14 +4,12 @@ import { Client, clusterOf } from "./client.js";
 import type { ClientOptions, Cluster } from "./cluster.js";
 import type { ConsumeOptions } from "./consumer.js";
 import { UnavailableError } from "./errors.js";
-import { send } from "./outcome.js";
-import type { Reply } from "./reply.js";
-import { type CallOptions, type Fields, type Item, type Name, type Outgoing, Request, type Route, textJson } from "./request.js";
-import { ANNOUNCE_PAYMENT, RETURN_PURCHASE, SHOW_AVAILABLE, SHOW_CART } from "./routes.js";
-import { Rush } from "./rush.js";
+import { type Reader, send } from "./outcome.js";
+import { type CallOptions, type Fields, type Item, type Name, Request, type Route, textOf } from "./request.js";
+import { RETURN_PURCHASE, SHOW_AVAILABLE, SHOW_CART } from "./routes.js";
+import { hasUnits, holdCall, type Outgoing, payingCall, releaseCall, settleCall } from "./shop_call.js";
 import { readCart, readEvent, readHold, readNotice, readOffer, readRelease, readReturn, readSettlement } from "./shop_replies.js";
 import type * as Result from "./shop_results.js";
-import { hasUnits, shortHold, shortSettle } from "./short_calls.js";
 
 export interface ReleaseOptions extends CallOptions {
   /** A number from 1 that you raise with each edit, so that a delayed request cannot undo a newer one. */
@@ -70,7 +68,6 @@ export class Shop {
   readonly client: Client;
   readonly #ownsClient: boolean;
   readonly #cluster: Cluster;
-  readonly #rush: Rush;
 
   /** @param nodes The URLs of the HTTP ports, as a list or with commas. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
@@ -81,7 +78,6 @@ export class Shop {
     this.client = source instanceof Client ? source : new Client(source, options);
     this.#ownsClient = this.client !== source;
     this.#cluster = clusterOf(this.client);
-    this.#rush = new Rush(this.#cluster);
   }
 
   /** Says what a product's page shows. The figures can be a second old. */
@@ -97,26 +93,17 @@ export class Shop {
   /** Lets a cart wait for its units. Start its payment only after the event `cart_offered`. */
   hold(cart: string, user: Name, items: readonly Item[], options?: WaitOptions): Promise<Result.Held | Result.Waiting | Result.Paid | Result.Refused>;
   hold(cart: string, user: Name, items: readonly Item[], options?: WaitOptions): Promise<Result.Held | Result.Waiting | Result.Paid | Result.Refused> {
-    const inRush = options === undefined && this.#rush.hold(cart, user, items);
-    return inRush || this.#hold(cart, user, items, options);
-  }
-
-  #hold(cart: string, user: Name, items: readonly Item[], options: WaitOptions | undefined): Promise<ReturnType<typeof readHold>> {
-    const prepare = () => {
-      if (!hasAnyUnits(items)) throw new TypeError("a hold needs a list of items with units: call release to empty a cart");
-      return shortHold(cart, user, items, options);
-    };
-    return this.#send(prepare, [cart], options, readHold);
+    return this.#send(() => holdCall(cart, user, items, options), [cart], options, readHold);
   }
 
   /** Frees the units of a cart. A payment that has begun can still buy them while they are free. */
   release(cart: string, user: Name, options?: ReleaseOptions): Promise<Result.Released | Result.Paid | Result.Refused> {
-    return this.#send(() => shortHold(cart, user, [], options), [cart], options, readRelease);
+    return this.#send(() => releaseCall(cart, user, options), [cart], options, readRelease);
   }
 
   /** Keeps the units while a payment is under way, for as long as their drop allows. */
   paying(reference: string, options?: PayingOptions): Promise<Result.Kept | Result.Paid | Result.NotHeld> {
-    return this.#send(() => paymentRequest(ANNOUNCE_PAYMENT, reference, options), NO_KEYS, options, readNotice);
+    return this.#send(() => payingCall(reference, options), NO_KEYS, options, readNotice);
   }
 
   /**
@@ -125,7 +112,7 @@ export class Shop {
    * @param payment The provider's id of the payment.
    */
   settle(reference: string, payment: string, options?: SettleOptions): Promise<Result.Sold | Result.Returned | Result.Refund | Result.Unknown> {
-    return this.#send(() => shortSettle(reference, payment, options), NO_KEYS, options, readSettlement);
+    return this.#send(() => settleCall(reference, payment, options), NO_KEYS, options, readSettlement);
   }
 
   show(cart: string, options?: CallOptions): Promise<Result.HeldCart | Result.PaidCart | Result.WaitingCart | Result.EmptyCart> {
@@ -140,7 +127,7 @@ export class Shop {
         // The server takes an empty list for the whole order.
         if (!hasAnyUnits(options.items)) throw new TypeError("items has no units: omit it to return all");
       }
-      const request = paymentRequest(RETURN_PURCHASE, reference, options);
+      const request = requestOf(RETURN_PURCHASE, { reference: textOf("reference", reference) }, options);
       request.id ||= `return:${reference}`;
       return request;
     };
@@ -171,7 +158,7 @@ export class Shop {
   }
 
   /** A wrong argument rejects the promise. An `async` method would cost a further promise for each call. */
-  #send<T>(prepare: () => Outgoing, keys: readonly string[], options: CallOptions | undefined, read: (reply: Reply) => T): Promise<T> {
+  #send<T>(prepare: () => Outgoing, keys: readonly string[], options: CallOptions | undefined, read: Reader<T>): Promise<T> {
     try {
       if (options !== undefined && typeof options !== "object") throw new TypeError("the options must be an object");
       if (this.#cluster.isClosed) throw new UnavailableError("the client is closed");
@@ -185,12 +172,6 @@ export class Shop {
 function requestOf(route: Route, fields: Fields, options: object | undefined): Request {
   const request = new Request(route, fields, options as Fields | undefined);
   request.isOfShop = true;
-  return request;
-}
-
-function paymentRequest(route: Route, reference: string, options: object | undefined): Request {
-  const request = requestOf(route, NO_FIELDS, options);
-  request.body += `,"reference":${textJson("reference", reference)}`;
   return request;
 }
 

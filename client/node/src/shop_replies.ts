@@ -1,13 +1,17 @@
 // Makes the results of a `Shop` directly from the documents of the server.
 
 import { RejectedError } from "./errors.js";
-import { convert, type Reply, withToJson } from "./reply.js";
+import { convert, type RefusalPattern, type Reply, withToJson } from "./reply.js";
 import type { Fields } from "./request.js";
+import type { Outgoing, ShopCall } from "./shop_call.js";
 import type * as Result from "./shop_results.js";
 import type { Answer, Event, Status } from "./types.js";
 
 /** The server writes this for units without a limit. */
 const UNLIMITED = 2 ** 40;
+
+/** A refusal has this in the place of the only product of its hold. */
+const ANY_PRODUCT = "\0";
 
 const PAYMENT_FAILED = "payment_failed";
 
@@ -44,11 +48,13 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
   };
 }
 
-export function readHold(reply: Reply): Result.Held | Result.Waiting | Result.Paid | Result.Refused {
-  if (reply.refusal) return copyOf(reply.refusal);
+export function readHold(reply: Reply, call: Outgoing): Result.Held | Result.Waiting | Result.Paid | Result.Refused {
+  if (reply.success) return reply.success as Result.Held;
+  const product = (call as ShopCall).items[0]!;
+  if (reply.refusal) return refusalFor(reply.refusal, product);
   if (reply.answer.status === "waiting") return { kind: "waiting", ahead: numberOf(reply.document.ahead), message: reply.document.message as string };
   const { reference, order, deadline_ms: deadline, turn_ends_ms: turnEnds } = reply.document;
-  if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply);
+  if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply, product);
   const items = itemsOf(reply.document, "quantity");
   return { kind: "held", reference, order: order as string, deadlineMs: Number(deadline), turnEndsMs: timeOf(turnEnds), items };
 }
@@ -65,6 +71,7 @@ export function readNotice(reply: Reply): Result.Kept | Result.Paid | Result.Not
 }
 
 export function readSettlement(reply: Reply): Result.Sold | Result.Returned | Result.Refund | Result.Unknown {
+  if (reply.success) return reply.success as Result.Sold;
   const { answer, document } = reply;
   const message = document.message as string;
   if (answer.status === "refund") return { kind: "refund", reason: document.cause as Result.RefundReason, message };
@@ -73,8 +80,6 @@ export function readSettlement(reply: Reply): Result.Sold | Result.Returned | Re
   if (document.code === "failed" || document.code === "returned") return { kind: "returned", order, message, paymentFailed: document.code === "failed" };
   if (answer.status !== "sold") throw unexpected(reply);
   const returnedUnits = Number(document.returned ?? 0);
-  // A node of release 0cc466a9 lacks the statuses `failed` and `returned`.
-  if (returnedUnits > 0 && Number(document.returnable) === 0) return { kind: "returned", order, message, paymentFailed: document.cause === PAYMENT_FAILED };
   return { kind: "sold", order, repeated: document.repeated === true, returnedUnits, message };
 }
 
@@ -136,22 +141,27 @@ function listEvent(event: Event, cart: string): Result.CartOffered | Result.Cart
   return reason && withToJson<Result.CartLost>({ kind: "cart_lost", ...entry, reason });
 }
 
-function paidOrRefused(reply: Reply): Result.Paid | Result.Refused {
-  return reply.answer.status === "paid" ? { kind: "paid", message: reply.document.message as string } : refused(reply);
+function paidOrRefused(reply: Reply, product = ""): Result.Paid | Result.Refused {
+  return reply.answer.status === "paid" ? { kind: "paid", message: reply.document.message as string } : refused(reply, product);
 }
 
-/** Many calls of a batch can have one reply. Each gets a result of its own, which it may change. */
-function refused(reply: Reply): Result.Refused {
-  return copyOf((reply.refusal ??= readRefusal(reply)));
+function refused(reply: Reply, product = ""): Result.Refused {
+  const found = readRefusal(reply);
+  reply.refusal = { refused: found, messageParts: found.message.split(ANY_PRODUCT) };
+  return refusalFor(reply.refusal, product);
 }
 
-export function copyOf({ kind, reason, message, items, opensMs, retryAfterMs, room, waitPath, unpaidCart }: Result.Refused): Result.Refused {
-  const copies = items.length === 1 ? [copyOfItem(items[0]!)] : items.map(copyOfItem);
+/** Many calls of a frame can have one reply. Each gets a result of its own, which it may change. */
+function refusalFor({ refused, messageParts }: RefusalPattern, product: string): Result.Refused {
+  const { kind, reason, items, opensMs, retryAfterMs, room, waitPath, unpaidCart } = refused;
+  let message = messageParts[0]!;
+  for (let index = 1; index < messageParts.length; index++) message += product + messageParts[index]!;
+  const copies = items.length === 1 ? [itemFor(items[0]!, product)] : items.map((item) => itemFor(item, product));
   return { kind, reason, message, items: copies, opensMs, retryAfterMs, room, waitPath, unpaidCart };
 }
 
-function copyOfItem({ product, reason, free, limit, binds }: Result.RefusedItem): Result.RefusedItem {
-  return { product, reason, free, limit, binds };
+function itemFor({ product, reason, free, limit, binds }: Result.RefusedItem, own: string): Result.RefusedItem {
+  return { product: product === ANY_PRODUCT ? own : product, reason, free, limit, binds };
 }
 
 function readRefusal(reply: Reply): Result.Refused {

@@ -4,8 +4,7 @@ import asyncio
 import inspect
 import os
 import time
-from collections.abc import Callable, Coroutine
-from operator import attrgetter
+from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Self, cast
 
 from ._async_reads import AsyncReads
@@ -15,14 +14,13 @@ from ._consumer import Consumer, Stop
 from ._errors import SluiceError
 from ._goals import reach_async, return_once, set_stock
 from ._loop_lane import ConnectionPool, LoopLane
-from ._outcome import Call, is_outcome
+from ._outcome import Call, is_outcome, keys_of
 from ._reply import Reply
-from ._request import Fields, Items, LaneName, Route
+from ._request import Fields, Items, LaneName, Request, Route
 from ._settings import Settings
 from ._steps import Attempt, Invoke, Sleep, Step, Steps, Turn
 from ._types import Answer, Event
 
-ANSWER_OF: Callable[[Reply], Answer] = attrgetter("answer")
 # A child must not use the connections of its parent. `os.getpid` would slow each call down.
 FORKS: list[None] = []
 if hasattr(os, "register_at_fork"):
@@ -138,32 +136,31 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    def _call(
+    async def _call(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
-    ) -> Coroutine[Any, Any, Answer]:
-        return self._make(route, fields, timeout, traceparent, ANSWER_OF)
+    ) -> Answer:
+        return (await self._read(route, fields, timeout, traceparent)).answer
 
     async def _read(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Reply:
-        return await self._make(route, fields, timeout, traceparent, lambda reply: reply)
+        request = Request(route, fields)
+        return await self._send(request, keys_of(request, fields), timeout, traceparent)
 
-    async def _make[T](
+    async def _send(
         self,
-        route: Route,
-        fields: Fields,
+        request: Request,
+        keys: Iterable[str],
         timeout: float | None,
-        traceparent: str | None,
-        part_of: Callable[[Reply], T],
-    ) -> T:
+        traceparent: str | None = None,
+    ) -> Reply:
         connections = self._connections()
-        call = Call(connections, route, fields, timeout, traceparent or self._trace())
+        call = Call(connections, request, keys, timeout, traceparent or self._trace())
         try:
             if call.must_wait:
                 await connections.run(call.wait_for_turn())
-            result = await connections.lanes[route.lane].send(call)
-            reply = result if is_outcome(result) else await connections.run(call.finish(result))
-            return part_of(reply)
+            result = await connections.lanes[request.route.lane].send(call)
+            return result if is_outcome(result) else await connections.run(call.finish(result))
         except SluiceError:
             raise
         except BaseException:

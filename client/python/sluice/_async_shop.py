@@ -10,7 +10,7 @@ from ._async import AsyncClient
 from ._consumer import Stop
 from ._request import Items
 from ._settings import Options
-from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
+from ._shop_call import paying_call, settle_call
 
 
 class AsyncShop:
@@ -31,9 +31,8 @@ class AsyncShop:
     ) -> shop.OnSale | shop.NotOnSale:
         """Like `Shop.offer`."""
         fields = {"product": product}
-        return await self.client._make(
-            routes.SHOW_AVAILABLE, fields, timeout, None, wire.read_offer
-        )
+        reply = await self.client._read(routes.SHOW_AVAILABLE, fields, timeout, None)
+        return wire.read_offer(reply)
 
     async def hold(
         self,
@@ -50,9 +49,8 @@ class AsyncShop:
         timeout: float | None = None,
     ) -> shop.Held | shop.Waiting | shop.Paid | shop.Refused:
         """Like `Shop.hold`."""
-        fields = wire.release_fields(cart, user, revision)
-        wire.add_hold_fields(fields, items, deals, ticket, note, keys, wait)
-        return await self.client._make(HOLD_PURCHASE, fields, timeout, None, wire.read_hold)
+        call = wire.hold(cart, user, items, deals, ticket, note, keys, revision, wait)
+        return wire.read_hold(await self.client._send(call, call.keys, timeout), call)
 
     async def release(
         self,
@@ -63,17 +61,14 @@ class AsyncShop:
         timeout: float | None = None,
     ) -> shop.Released | shop.Paid | shop.Refused:
         """Like `Shop.release`."""
-        fields = wire.release_fields(cart, user, revision)
-        return await self.client._make(HOLD_PURCHASE, fields, timeout, None, wire.read_release)
+        call = wire.release(cart, user, revision)
+        return wire.read_release(await self.client._send(call, call.keys, timeout))
 
     async def paying(
         self, reference: str, *, slow: bool = False, timeout: float | None = None
     ) -> shop.Kept | shop.Paid | shop.NotHeld:
         """Like `Shop.paying`."""
-        fields = {"reference": reference, "slow": slow}
-        return await self.client._make(
-            routes.ANNOUNCE_PAYMENT, fields, timeout, None, wire.read_notice
-        )
+        return wire.read_notice(await self.client._send(paying_call(reference, slow), (), timeout))
 
     async def settle(
         self,
@@ -84,16 +79,15 @@ class AsyncShop:
         timeout: float | None = None,
     ) -> shop.Sold | shop.Returned | shop.Refund | shop.Unknown:
         """Like `Shop.settle`."""
-        fields = wire.settle_fields(reference, payment, keys)
-        return await self.client._make(SETTLE_PURCHASE, fields, timeout, None, wire.read_decision)
+        call = settle_call(reference, payment, keys)
+        return wire.read_decision(await self.client._send(call, (), timeout))
 
     async def show(
         self, cart: str, *, timeout: float | None = None
     ) -> shop.HeldCart | shop.PaidCart | shop.WaitingCart | shop.EmptyCart:
         """Like `Shop.show`."""
-        return await self.client._make(
-            routes.SHOW_CART, {"cart": cart}, timeout, None, wire.read_cart
-        )
+        reply = await self.client._read(routes.SHOW_CART, {"cart": cart}, timeout, None)
+        return wire.read_cart(reply)
 
     async def take_back(
         self,
@@ -111,9 +105,8 @@ class AsyncShop:
         fields = wire.return_fields(
             reference, items, id, payment, failed_payment, write_off, keep_limit
         )
-        return await self.client._make(
-            routes.RETURN_PURCHASE, fields, timeout, None, wire.read_return
-        )
+        reply = await self.client._read(routes.RETURN_PURCHASE, fields, timeout, None)
+        return wire.read_return(reply)
 
     async def consume(
         self,

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from os import urandom
 
 from ._request import Request
-from ._short_calls import HOLD_PURCHASE, ShortCall
+from ._shop_call import ShopCall
 
 CARTS_MAX = 10_000
 ATTEMPTS_MAX = 32
@@ -17,22 +17,21 @@ ATTEMPTS_MAX = 32
 UNANSWERED: OrderedDict[str, tuple[str, ...]] = OrderedDict()
 
 
-def attempt_headers(requests: Iterable[Request]) -> str:
-    """Call this when the requests leave together."""
-    attempt = ""
+def attempt_headers(holds: Iterable[ShopCall]) -> str:
+    """Call this when the holds leave together."""
+    attempt = urandom(8).hex()
     given_up: set[str] = set()
-    for hold in requests:
-        if type(hold) is ShortCall and hold.route is HOLD_PURCHASE:
-            hold.attempt = attempt = attempt or urandom(8).hex()
-            if UNANSWERED or hold.given_up:
-                hold.given_up += UNANSWERED.pop(hold.cart, ())
-                given_up.update(hold.given_up)
-    headers = attempt and f"Sluice-Attempt: {attempt}\r\n"
+    for hold in holds:
+        hold.attempt = attempt
+        if UNANSWERED or hold.given_up:
+            hold.given_up += UNANSWERED.pop(hold.cart, ())
+            given_up.update(hold.given_up)
+    headers = f"Sluice-Attempt: {attempt}\r\n"
     return f"{headers}Sluice-Given-Up: {','.join(given_up)}\r\n" if given_up else headers
 
 
 def note_failure(hold: Request, was_sent: bool) -> None:
-    if type(hold) is not ShortCall or not hold.attempt:
+    if type(hold) is not ShopCall or not hold.attempt:
         return
     attempts = (*hold.given_up, hold.attempt) if was_sent else hold.given_up
     hold.attempt, hold.given_up = "", ()

@@ -13,7 +13,7 @@ HEADER = re.compile(
     rb"\r\n(content-length|transfer-encoding|connection|sluice-leader):[ \t]*([^\r]*)"
 )
 USUAL_HEAD = re.compile(
-    rb"HTTP/1\.1 200 OK\r\ncontent-type: application/json\r\ncache-control: no-store\r\n"
+    rb"HTTP/1\.1 200 OK\r\ncontent-type: [\w/.]+\r\ncache-control: no-store\r\n"
     rb"(?:sluice-leader: (\w+)\r\n)?content-length: (\d{1,9})\r\ndate: [^\r]*\r\n\r\n"
 )
 

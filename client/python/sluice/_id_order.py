@@ -14,17 +14,14 @@ class IdOrder:
         # For each id with a running call, the later calls.
         self._later: dict[str, list[Waiter]] = {}
 
-    def try_enter(self, key: str) -> bool:
-        """Enters only if the id has no earlier call. This is atomic without the lock."""
-        later: list[Waiter] = []
-        return self._later.setdefault(key, later) is later
-
     def enter(self, key: str) -> Waiter | None:
         """Returns what to wait for, if the id has an earlier call. Pass the result to `leave`."""
-        if self.try_enter(key):
+        # This is atomic without the lock.
+        later: list[Waiter] = []
+        if self._later.setdefault(key, later) is later:
             return None
         with self._lock:
-            if self.try_enter(key):
+            if self._later.setdefault(key, later) is later:
                 return None
             self._later[key].append(waiter := self._new_waiter())
             return waiter

@@ -16,6 +16,7 @@ from ._reply import Failure, Reply
 from ._request import LaneName, Route
 from ._steps import Attempt
 
+FRAMED_LANES = ("hold", "pay")
 BATCHED_LANES = ("take", "settle", "ask")
 # With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink.
 BATCHES_MAX = 4
@@ -73,34 +74,29 @@ class Nodes:
 class Flight:
     """One request, with the attempts that share it."""
 
-    def __init__(self, nodes: Nodes, index: int, attempts: list[Attempt], calls: list[str]) -> None:
-        self.index, self.node = index, nodes.all[index]
+    __slots__ = ("attempts", "index", "node", "seconds")
+
+    def __init__(self, nodes: Nodes, attempts: list[Attempt]) -> None:
+        self.index = nodes.preferred if attempts[0].node is None else attempts[0].node
+        self.node = nodes.all[self.index]
         self.seconds = nodes.patience(attempts[0])
         self.attempts = attempts
-        self.is_batch = False
-        self._calls = calls
 
     def depart(self) -> bytes:
         """Call this when the connection is open. Returns nothing if all callers have left."""
-        staying = [attempt for attempt in self.attempts if not attempt.waiter.done()]
-        if len(staying) < len(self.attempts):
-            self.attempts, self._calls = staying, [it.request.as_call() for it in staying]
-        if not staying:
-            return b""
+        self.attempts = [attempt for attempt in self.attempts if not attempt.waiter.done()]
         for attempt in self.attempts:
-            attempt.is_sent = attempt.request.was_sent = True
-        if len(self.attempts) > 1:
-            self.is_batch = True
-            return self.node.encode_batch([it.request for it in self.attempts], self._calls)
-        return self.node.encode_alone(self.attempts[0].request)
+            attempt.is_sent = True
+        return self.node.encode([it.request for it in self.attempts]) if self.attempts else b""
 
 
 class Lane:
     def __init__(self, nodes: Nodes, name: LaneName) -> None:
         self.nodes = nodes
-        # The calls that have begun and not ended. One of a `Shortcut` is in both sets as a text.
-        self.calls: set[Attempt | str] = set()
-        self.flights: set[Flight | str] = set()
+        # The calls that have begun and not ended.
+        self.calls: set[Attempt] = set()
+        self.flights: set[Flight] = set()
+        self._is_framed = name in FRAMED_LANES
         self._is_batched = name in BATCHED_LANES
         # Whether the last request had company. If not, the next caller is probably alone too.
         self.was_crowded = False
@@ -114,13 +110,15 @@ class Lane:
         self.queued += 1
 
     def makes_batches(self) -> bool:
+        if self._is_framed:
+            return True
         return self._is_batched and self.nodes.all[self.nodes.preferred].takes_batches()
 
     def has_room(self) -> bool:
         return len(self.flights) < (BATCHES_MAX if self.makes_batches() else SINGLES_MAX)
 
     def unfinished(self) -> Iterator[Attempt]:
-        flying = (it.attempts for it in self.flights if isinstance(it, Flight))
+        flying = (it.attempts for it in self.flights)
         for attempts in (self._first_attempts, self._later_attempts, *flying):
             yield from (attempt for attempt in attempts if not attempt.waiter.done())
 
@@ -130,27 +128,23 @@ class Lane:
             return None
         calls_max = BATCH_CALLS_MAX if self.makes_batches() else 1
         attempts: list[Attempt] = []
-        calls: list[str] = []
         length, now = 0, time.monotonic()
-        while len(calls) < calls_max and (queue := self._later_attempts or self._first_attempts):
+        while len(attempts) < calls_max and (queue := self._later_attempts or self._first_attempts):
             attempt = queue[0]
             if attempt.is_first and attempt.deadline - now < TIME_LEFT_MIN * attempt.timeout:
                 self.finish(attempt, attempt.expiry())
             elif not attempt.waiter.done():
-                call = attempt.request.as_call()
-                length += len(call)
-                if length > BATCH_BYTES_MAX and calls:
+                length += attempt.request.size + len(attempt.request.trace)
+                if length > BATCH_BYTES_MAX and attempts:
                     break
                 attempt.has_left_queue = True
                 attempts.append(attempt)
-                calls.append(call)
             queue.popleft()
             self.queued -= 1
         if not attempts:
             return None
         self.was_crowded = len(attempts) > 1 or bool(self.flights)
-        index = self.nodes.preferred if attempts[0].node is None else attempts[0].node
-        self.flights.add(flight := Flight(self.nodes, index, attempts, calls))
+        self.flights.add(flight := Flight(self.nodes, attempts))
         return flight
 
     def results_of(self, flight: Flight, end: Response | Failure) -> list[Reply | Failure]:
@@ -159,11 +153,11 @@ class Lane:
         if isinstance(end, Failure):
             results = [end] * len(requests)
         else:
-            results = flight.node.decode(end, requests, flight.is_batch)
+            results = flight.node.decode(end, requests)
             if Reply in map(type, results):
                 self.nodes.note_answer(requests[0].route, flight.index, end.leader)
         for position, result in enumerate(results):
-            if isinstance(result, Failure) and not result.is_local:
+            if type(result) is Failure and not result.is_local:
                 self.nodes.move_from(flight.index)
                 results[position] = replace(result, cause=f"{flight.node.url}: {result.cause}")
         return results

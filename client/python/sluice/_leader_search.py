@@ -40,4 +40,4 @@ class LeaderSearch:
 
 def _is_of_checkout(route: Route) -> bool:
     """With other calls, a follower relieves the leader. Their account may be unable to probe."""
-    return route.lane in ("take", "settle") and "group" not in route.in_path
+    return route.lane in ("hold", "pay", "take", "settle") and "group" not in route.in_path

@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Iterable
 from typing import TypeGuard
 
 from . import _trace
@@ -10,8 +11,8 @@ from ._errors import Rejected
 from ._given_up import note_failure
 from ._id_order import key_of
 from ._reply import Failure, Reply
-from ._request import Fields, Request, Route
-from ._short_calls import HOLD_PURCHASE, ShortCall
+from ._request import Fields, Request
+from ._shop_call import HOLD, ShopCall
 from ._steps import Attempt, Sleep, Steps, Turn, Waiter
 
 # These say nothing about an earlier copy of the request.
@@ -32,41 +33,41 @@ class Call(Attempt):
     run `finish`. Call `abandon` after an interrupt, and `end` in any case.
     """
 
-    __slots__ = ("_cluster", "_is_own", "_turns", "must_wait")
+    __slots__ = ("_calls", "_cluster", "_is_own", "_turns", "must_wait")
 
     def __init__(
         self,
         cluster: Cluster,
-        route: Route,
-        fields: Fields,
+        request: Request,
+        keys: Iterable[str],
         timeout: float | None,
         trace: str | None,
     ) -> None:
+        """It waits for the earlier calls with one of these `keys`, which must all differ."""
         if timeout is None:
             timeout = cluster.timeout
         elif not isinstance(timeout, int | float) or not 0 < timeout < math.inf:
             raise ValueError("a timeout must be a positive number of seconds")
-        request = route.form(route, fields, _trace.checked(trace) if trace else "")
-        self._is_own = route.takes_id and fields["id"] is None
+        if trace:
+            request.trace = _trace.checked(trace)
+        route = request.route
+        self._is_own = route.takes_id and not request.id
         if self._is_own:
             request.id = cluster.ids.new()
         if cluster.nodes.outage:
             cluster.fail_fast(request)
-        calls = cluster.lanes[route.lane].calls
+        self._calls = calls = cluster.lanes[route.lane].calls
         if len(calls) >= cluster.calls_max:
             raise unavailable(request, f"{len(calls)} calls already wait, see calls_max")
         Attempt.__init__(self, request, time.monotonic() + timeout + request.wait, timeout, True)
         self._cluster = cluster
         self.must_wait = False
-        # For each id of the call, what it waits for.
+        # For each key, what the call waits for.
         self._turns: dict[str, Waiter | None] = {}
-        # Nobody else knows an id of the client yet.
-        if request.id and not self._is_own:
-            self._enter(key_of(request.id))
-        if "order" in fields:
-            self._enter(key_of(str(fields["order"])))
-        if "cart" in fields:
-            self._enter(f"{fields['cart']}#")
+        for key in keys:
+            if (turn := cluster.id_order.enter(key)) is not None:
+                self.must_wait = True
+            self._turns[key] = turn
         if route.is_read and not self.must_wait:
             self._leave()
         calls.add(self)
@@ -86,22 +87,29 @@ class Call(Attempt):
         note_failure(self.request, self.request.was_sent)
 
     def end(self) -> None:
-        self._cluster.lanes[self.request.route.lane].calls.discard(self)
+        self._calls.discard(self)
         self._leave()
-
-    def _enter(self, key: str) -> None:
-        if key not in self._turns:
-            turn = self._turns[key] = self._cluster.id_order.enter(key)
-            self.must_wait |= turn is not None
 
     def _leave(self) -> None:
         while self._turns:
             self._cluster.id_order.leave(*self._turns.popitem())
 
 
+def keys_of(request: Request, fields: Fields) -> set[str]:
+    """The ids that a call is about. Nobody else knows one that the client will make."""
+    keys = {key_of(request.id)} if request.id else set()
+    if "order" in fields:
+        keys.add(key_of(str(fields["order"])))
+    if "cart" in fields:
+        keys.add(f"{fields['cart']}#")
+    return keys
+
+
 def is_outcome(result: Reply | Failure | None) -> TypeGuard[Reply]:
     """Whether this result of a first attempt ends its call."""
-    return type(result) is Reply and result.status in OUTCOMES and not result.refuses_tag()
+    if type(result) is not Reply:
+        return False
+    return result.status in OUTCOMES and (result.status != "changed" or not result.refuses_tag())
 
 
 def finish(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bool) -> Steps[Reply]:
@@ -113,7 +121,7 @@ def finish(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bo
         request.id = cluster.ids.new()
         again = Attempt(request, time.monotonic() + first.timeout, first.timeout)
         reply = yield from _ask(cluster, again, (yield again))
-    is_refusal = reply.status == "full" and request.route is HOLD_PURCHASE
+    is_refusal = reply.status == "full" and request.route is HOLD
     if reply.status in ERRORS and not is_refusal:
         raise Rejected(reply.answer)
     return reply
@@ -141,7 +149,7 @@ def _follow_tags(cluster: Cluster, first: Attempt, reply: Reply) -> Steps[Reply]
     keeps its turn meanwhile, so no later call of this client for the cart can overtake it.
     """
     hold, tags = first.request, 0
-    while isinstance(hold, ShortCall) and reply.refuses_tag():
+    while isinstance(hold, ShopCall) and reply.refuses_tag():
         hold.tag = reply.document["tag"]
         tags += 1
         pause = RANDOM.uniform(0, TAG_PAUSE_MAX) if tags > PROMPT_TAGS else 0

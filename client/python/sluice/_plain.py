@@ -13,13 +13,12 @@ from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
 from ._errors import SluiceError
 from ._goals import reach, return_once, set_stock
-from ._outcome import Call, is_outcome
+from ._outcome import Call, is_outcome, keys_of
 from ._reads import Reads
 from ._reply import Reply
-from ._request import Fields, Items, LaneName, Route
+from ._request import Fields, Items, LaneName, Request, Route
 from ._settings import Settings
-from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
-from ._shortcut import Shortcut
+from ._shop_call import ShopCall
 from ._sockets import SocketPool
 from ._steps import Attempt, Invoke, Sleep, Step, Steps, Turn
 from ._thread_lane import ThreadLane, ThreadWaiter
@@ -33,10 +32,6 @@ class Sockets(Cluster):
         super().__init__(settings)
         self._pool = SocketPool(self.nodes.all, self.tls)
         self.lanes = {name: ThreadLane(self.nodes, name, self._pool) for name in LANE_NAMES}
-        self.shortcuts = {
-            route: Shortcut(self, route, self.lanes[route.lane], self.run)
-            for route in (HOLD_PURCHASE, SETTLE_PURCHASE)
-        }
 
     def make(self, call: Call) -> Reply:
         try:
@@ -169,13 +164,13 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Reply:
         sockets = self._sockets()
-        return sockets.make(Call(sockets, route, fields, timeout, traceparent or self._trace()))
+        request = Request(route, fields)
+        trace = traceparent or self._trace()
+        return sockets.make(Call(sockets, request, keys_of(request, fields), timeout, trace))
 
-    def _short_call(self, route: Route, fields: Fields, timeout: float | None) -> Reply:
+    def _send(self, call: ShopCall, timeout: float | None) -> Reply:
         sockets = self._sockets()
-        trace = self._trace()
-        reply = sockets.shortcuts[route].call(fields, trace) if timeout is None else None
-        return reply or sockets.make(Call(sockets, route, fields, timeout, trace))
+        return sockets.make(Call(sockets, call, call.keys, timeout, self._trace()))
 
     def _sockets(self) -> Sockets:
         owner = _owner()

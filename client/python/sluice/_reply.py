@@ -7,20 +7,13 @@ from . import _routes as routes
 from ._errors import Rejected
 from ._record import Json, Layout, Record
 from ._request import Request
-from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE, ShortCall
+from ._shop_call import HOLD, PAYING, SETTLE
 from ._types import Answer
-from .shop import Held, Sold
+from .shop import Held, Refused, Sold
 
 ANSWERS = Layout(Answer)
 # Their results come straight from the document.
-SHOP_ROUTES = {
-    HOLD_PURCHASE,
-    SETTLE_PURCHASE,
-    routes.ANNOUNCE_PAYMENT,
-    routes.SETTLE,
-    routes.SHOW_CART,
-    routes.RETURN_PURCHASE,
-}
+SHOP_ROUTES = {HOLD, PAYING, SETTLE, routes.SHOW_CART, routes.RETURN_PURCHASE}
 
 
 @dataclass(frozen=True)
@@ -42,10 +35,12 @@ class Reply:
     status: str
     document: Json
     request: Request
-    # The result for a short answer, which has no document.
+    # The result for a shop, if the answer is no document.
     success: Held | Sold | None = None
     # Whether an earlier attempt may have arrived, or may still arrive.
     in_doubt: bool = False
+    # What a shop has made of it, if it is a refusal.
+    refusal: Refused | None = None
     _answer: Answer | None = None
 
     @property
@@ -60,9 +55,8 @@ class Reply:
 
     def refuses_tag(self) -> bool:
         """Whether a hold has done nothing because its cart has another tag."""
-        if self.code == 200 or type(self.request) is not ShortCall or self.request.tag is None:
-            return False
-        return self.status == "changed" and type(self.document.get("tag")) is str
+        is_changed = self.status == "changed" and self.request.route is HOLD
+        return is_changed and type(self.document.get("tag")) is str
 
     def record[R: Record](self, kind: type[R]) -> R:
         if not self.answer.ok:
@@ -71,6 +65,12 @@ class Reply:
 
     def record_or_none[R: Record](self, kind: type[R]) -> R | None:
         return None if self.code == 404 else self.record(kind)
+
+
+def decode_answer(document: Any, request: Request) -> Reply | Failure | None:
+    """For a document in a batch or a frame, where the `status` of a problem is its HTTP status."""
+    status = document.get("status") if type(document) is dict else None
+    return decode(status if type(status) is int else 200, document, request)
 
 
 def decode(code: int, document: Any, request: Request) -> Reply | Failure | None:

@@ -13,15 +13,14 @@ Items = Mapping[str, int] | Mapping[int, int] | Iterable[tuple[str | int, int]]
 """Products with their quantities."""
 
 Fields = dict[str, Any]
-LaneName = Literal["take", "settle", "ask", "alone", "wait", "probe"]
+# The first two send frames.
+LaneName = Literal["hold", "pay", "take", "settle", "ask", "alone", "wait", "probe"]
+# What a call in a batch has besides its fields, at most.
+CALL_BYTES = 80
 PLAIN = re.compile("[a-zA-Z0-9._-]*")
 # Many proxies decode and normalise a path. That changes none of these texts, and any other goes
 # into the query.
 SAFE_SEGMENT = re.compile(r"(?!\.\.?\Z)[a-zA-Z0-9._:@-]+")
-
-
-class Encoded(str):
-    """A value that is JSON already."""
 
 
 class Route:
@@ -47,13 +46,12 @@ class Route:
         self.is_read = method == "GET"
         self.in_path = frozenset(re.findall(r"\{(\w+)\}", path))
         self.outside_body = self.in_path | {"id", *query}
-        self.form: type[Request] = Request
 
 
 class Request:
     """What each attempt of a call sends. A value that cannot be sent raises an error here."""
 
-    __slots__ = ("body", "id", "in_path", "path", "route", "trace", "wait", "was_sent")
+    __slots__ = ("body", "id", "in_path", "path", "route", "size", "trace", "wait", "was_sent")
 
     def __init__(self, route: Route, fields: Fields, trace: str = "") -> None:
         self.route = route
@@ -76,6 +74,8 @@ class Request:
             else:
                 body += f',"{name}":{json_of(name, value)}'
         self.body = body
+        # About its bytes in a batch, without the trace.
+        self.size = len(body) + len(self.in_path) + len(self.id) + CALL_BYTES
 
     def as_call(self) -> str:
         """The form in a batch."""
@@ -83,13 +83,11 @@ class Request:
         trace = f',"traceparent":"{self.trace}"' if self.trace else ""
         return f'{{"call":"{self.route.operation}"{id}{self.in_path}{self.body}{trace}}}'
 
-    def alone(self) -> Request:
-        """The form on its own route."""
-        return self
-
     def _locate(self, name: str, value: Any) -> None:
         text = value if type(value) is str else text_of(name, value)
         if name == "id":
+            if not text:
+                raise ValueError("id is empty")
             # Half of a surrogate pair must fail now, and not when it is sent.
             text.encode()
             self.id = text
@@ -112,15 +110,6 @@ def escape(text: str) -> str:
     return text if PLAIN.fullmatch(text) else quote(text, safe="")
 
 
-def items_with_deals(items: list[tuple[str, int]], deals: set[str]) -> Encoded:
-    members = (
-        f'{{"product":{string(product)},"quantity":{json_of("quantity", quantity)}'
-        + (',"deal":true}' if product in deals else "}")
-        for product, quantity in items
-    )
-    return Encoded(f"[{','.join(members)}]")
-
-
 def text_of(name: str, value: object) -> str:
     """An id can be an object such as a UUID. The text of these types would be a mistake."""
     if isinstance(value, (Record, Mapping, list, tuple, set, float, bytes)):
@@ -138,7 +127,7 @@ def json_of(name: str, value: Any) -> str:
     if type(value) is bool:
         return "true" if value else "false"
     if isinstance(value, str):
-        return value if type(value) is Encoded else string(value)
+        return string(value)
     if name in ("items", "new_items", "draws"):
         pairs = value.items() if isinstance(value, Mapping) else list(value)
         if isinstance(pairs, list) and any(isinstance(pair, Mapping) for pair in pairs):
@@ -149,7 +138,7 @@ def json_of(name: str, value: Any) -> str:
             for product, quantity in pairs
         ]
         return f"[{','.join(items)}]"
-    if name in ("kinds", "sequences", "keys", "deals"):
+    if name in ("kinds", "sequences", "keys"):
         return f"[{','.join(json_of('', element) for element in value)}]"
     try:
         # NaN is no JSON, and would spoil all calls of its batch.

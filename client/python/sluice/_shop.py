@@ -10,7 +10,7 @@ from ._consumer import Stop
 from ._plain import Client
 from ._request import Items
 from ._settings import Options
-from ._short_calls import HOLD_PURCHASE, SETTLE_PURCHASE
+from ._shop_call import paying_call, settle_call
 
 
 class Shop:
@@ -60,9 +60,8 @@ class Shop:
         :param wait: Enter the raffle or the waiting list, with one product. Then start a payment
             only after the event `CartOffered`.
         """
-        fields = wire.release_fields(cart, user, revision)
-        wire.add_hold_fields(fields, items, deals, ticket, note, keys, wait)
-        return wire.read_hold(self.client._short_call(HOLD_PURCHASE, fields, timeout))
+        call = wire.hold(cart, user, items, deals, ticket, note, keys, revision, wait)
+        return wire.read_hold(self.client._send(call, timeout), call)
 
     def release(
         self,
@@ -73,8 +72,7 @@ class Shop:
         timeout: float | None = None,
     ) -> shop.Released | shop.Paid | shop.Refused:
         """Frees the units of a cart."""
-        fields = wire.release_fields(cart, user, revision)
-        return wire.read_release(self.client._short_call(HOLD_PURCHASE, fields, timeout))
+        return wire.read_release(self.client._send(wire.release(cart, user, revision), timeout))
 
     def paying(
         self, reference: str, *, slow: bool = False, timeout: float | None = None
@@ -83,8 +81,7 @@ class Shop:
 
         :param slow: Whether the payment takes days, as a bank transfer does.
         """
-        fields = {"reference": reference, "slow": slow}
-        return wire.read_notice(self.client._read(routes.ANNOUNCE_PAYMENT, fields, timeout, None))
+        return wire.read_notice(self.client._send(paying_call(reference, slow), timeout))
 
     def settle(
         self,
@@ -100,8 +97,7 @@ class Shop:
         :param payment: The provider's id of the payment.
         :param keys: Results of `buyer_key`, such as that of the card.
         """
-        fields = wire.settle_fields(reference, payment, keys)
-        return wire.read_decision(self.client._short_call(SETTLE_PURCHASE, fields, timeout))
+        return wire.read_decision(self.client._send(settle_call(reference, payment, keys), timeout))
 
     def show(
         self, cart: str, *, timeout: float | None = None

@@ -7,10 +7,13 @@ from . import shop
 from ._errors import Rejected
 from ._record import Json
 from ._reply import Reply
-from ._request import Fields, Items, text_of
+from ._request import Fields, Items
+from ._shop_call import ShopCall, hold_call
 from ._types import Event
 
 UNLIMITED = 2**40
+# A refusal has this in the place of the only product of its hold.
+ANY_PRODUCT = "\0"
 PAYMENT_FAILED = "payment_failed"
 # The shop must correct these, and a buyer cannot.
 MISTAKES = ("key_missing", "secret_changed")
@@ -25,49 +28,41 @@ NOT_ON_SALE = {
 }
 
 
-def release_fields(cart: str, user: str | int, revision: int | None) -> Fields:
-    if cart is None or user is None:
-        raise TypeError("cart is None" if cart is None else "user is None")
-    if type(cart) is not str:
-        cart = text_of("cart", cart)
-    # Half of a surrogate pair must fail now, and not when it is sent.
-    if not cart.encode():
-        raise ValueError("cart is empty")
-    options = {} if revision is None else {"revision": revision}
-    return {"cart": cart, "user": str(user), "items": (), "options": options}
-
-
-def add_hold_fields(
-    fields: Fields,
+def hold(
+    cart: str,
+    user: str | int,
     items: Items,
     deals: Iterable[str | int],
     ticket: str | None,
     note: str | None,
     keys: Iterable[str] | None,
+    revision: int | None,
     wait: bool,
-) -> None:
-    """Adds what a hold has in addition to a release."""
-    wanted = fields["items"] = _pairs(items, "call release to empty a cart")
-    options = fields["options"]
+) -> ShopCall:
+    wanted = _pairs(items, "call release to empty a cart")
+    options: list[tuple[str, object]] = []
     if ticket:
-        options["ticket"] = ticket
+        options.append(("ticket", ticket))
     if note is not None:
-        options["note"] = note
-    if keys is not None:
-        options["keys"] = tuple(keys)
+        options.append(("note", note))
+    if keys:
+        options += [("keys", key) for key in keys]
+    if revision is not None:
+        options.append(("revision", revision))
     if wait:
-        options["wait"] = True
+        options.append(("wait", "true"))
     if deals:
         if isinstance(deals, str):
             raise TypeError(f"deals must be a list of products, such as [{deals!r}]")
-        asked = options["deals"] = set(map(str, deals))
+        asked = set(map(str, deals))
         if strays := asked.difference(product for product, _ in wanted):
             raise ValueError(f"deals has {min(strays)}, but items has no units of it")
+        options += [("deals", product) for product in asked]
+    return hold_call(cart, user, wanted, options)
 
 
-def settle_fields(reference: str, payment: str, keys: Iterable[str] | None) -> Fields:
-    options = {} if keys is None else {"keys": tuple(keys)}
-    return {"reference": reference, "payment": payment, "options": options}
+def release(cart: str, user: str | int, revision: int | None) -> ShopCall:
+    return hold_call(cart, user, (), () if revision is None else [("revision", revision)])
 
 
 def return_fields(
@@ -119,7 +114,9 @@ def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
     )
 
 
-def read_hold(reply: Reply) -> shop.Held | shop.Waiting | shop.Paid | shop.Refused:
+def read_hold(reply: Reply, call: ShopCall) -> shop.Held | shop.Waiting | shop.Paid | shop.Refused:
+    if reply.refusal is not None:
+        return _refusal_for(reply.refusal, call.items[0][0])
     if type(reply.success) is shop.Held:
         return reply.success
     found = reply.document
@@ -133,7 +130,10 @@ def read_hold(reply: Reply) -> shop.Held | shop.Waiting | shop.Paid | shop.Refus
         )
     if reply.status == "waiting":
         return shop.Waiting(_number(found, "ahead"), found["message"])
-    return shop.Paid(found["message"]) if reply.status == "paid" else _refused(reply)
+    if reply.status == "paid":
+        return shop.Paid(found["message"])
+    reply.refusal = _refused(reply)
+    return _refusal_for(reply.refusal, call.items[0][0])
 
 
 def read_release(reply: Reply) -> shop.Released | shop.Paid | shop.Refused:
@@ -160,10 +160,6 @@ def read_decision(reply: Reply) -> shop.Sold | shop.Returned | shop.Refund | sho
     match reply.status:
         case "sold":
             returned = int(found.get("returned", 0))
-            # A node of release 0cc466a9 lacks the statuses `failed` and `returned`.
-            if returned and not _number(found, "returnable"):
-                has_failed = found.get("cause") == PAYMENT_FAILED
-                return shop.Returned(found["order"], found["message"], has_failed)
             return shop.Sold(found["order"], found["repeated"], returned, found["message"])
         case "failed" | "returned":
             return shop.Returned(found["order"], found["message"], reply.status == "failed")
@@ -277,6 +273,24 @@ def _refused(reply: Reply, message: str = "We cannot do this right now.") -> sho
         found.get("room"),
         found.get("wait_path"),
         found.get("unpaid_cart"),
+    )
+
+
+def _refusal_for(shared: shop.Refused, product: str) -> shop.Refused:
+    """Many calls of a frame can have one reply. Each gets a result of its own."""
+    items = []
+    for it in shared.items:
+        name = product if it.product == ANY_PRODUCT else it.product
+        items.append(shop.RefusedItem(name, it.reason, it.free, it.limit, it.binds))
+    return shop.Refused(
+        shared.reason,
+        shared.message.replace(ANY_PRODUCT, product),
+        tuple(items),
+        shared.opens_ms,
+        shared.retry_after_ms,
+        shared.room,
+        shared.wait_path,
+        shared.unpaid_cart,
     )
 
 

@@ -11,12 +11,9 @@ waits for the end of the chain.
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
 from typing import Any, cast
 
-from ._http import Response
 from ._lane import EARLY_BATCH, GRACE, Flight, Lane, Nodes
-from ._node import Node
 from ._reply import Failure, Reply
 from ._request import LaneName
 from ._sockets import SocketPool
@@ -88,24 +85,6 @@ class ThreadLane(Lane):
         result: Reply | Failure = waiter.result
         return result
 
-    def exchange[T](
-        self,
-        flight: Flight | str,
-        node: Node,
-        deadline: float,
-        depart: Callable[[T], bytes],
-        load: T,
-    ) -> Response | Failure:
-        """`SocketPool.exchange` on the thread of a caller. It takes room in the lane."""
-        try:
-            self.flights.add(flight)
-            return self._pool.exchange(node, deadline, depart, load)
-        finally:
-            self.flights.discard(flight)
-            if self.queued:
-                with self._lock:
-                    self._call_carrier()
-
     def finish(self, attempt: Attempt, result: Reply | Failure) -> None:
         waiter = cast(ThreadWaiter, attempt.waiter)
         if not waiter.is_done:
@@ -156,10 +135,15 @@ class ThreadLane(Lane):
         return not self.makes_batches() and self.has_room()
 
     def _send_itself(self, attempt: Attempt, deadline: float) -> Reply | Failure:
-        index = self.nodes.preferred if attempt.node is None else attempt.node
-        flight = Flight(self.nodes, index, [attempt], [])
-        node = flight.node
-        end = self.exchange(flight, node, deadline, node.encode_alone, attempt.request)
+        flight = Flight(self.nodes, [attempt])
+        try:
+            self.flights.add(flight)
+            end = self._pool.exchange(flight.node, deadline, flight.node.encode, (attempt.request,))
+        finally:
+            self.flights.discard(flight)
+            if self.queued:
+                with self._lock:
+                    self._call_carrier()
         return self.results_of(flight, end)[0]
 
     def _may_leave(self) -> bool:

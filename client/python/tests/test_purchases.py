@@ -12,7 +12,7 @@ from unittest.mock import ANY, create_autospec
 
 import pytest
 import sluice
-from sluice import _http, _reply, _sockets
+from sluice import _reply, _sockets
 from sluice import shop as results
 from sluice.testing import Server
 
@@ -250,11 +250,11 @@ def test_calls_share_batches(sluice_server, sluice_client):
     assert (carts.count(results.PaidCart), carts.count(results.EmptyCart)) == (40, 20)
 
 
-def test_a_short_call_has_the_result_of_its_own_route(sluice_server, sluice_shop, drop):
-    def hold(shop, bits, **options):
+def test_a_call_has_the_same_result_among_others_and_alone(sluice_server, sluice_shop, drop):
+    def hold(shop, bits):
         """Each bit chooses one feature."""
         name = ('ö/"\\' if bits & 1 else "twin") + str(bits)
-        options |= {"note": name, "revision": 3} if bits & 16 else {}
+        options = {"note": name, "revision": 3} if bits & 16 else {}
         items = {77: bits & 2, "MUG": 1, "NONE": bits & 4}
         return shop.hold(name, name, items, deals=["MUG"] if bits & 8 else (), **options)
 
@@ -267,8 +267,7 @@ def test_a_short_call_has_the_result_of_its_own_route(sluice_server, sluice_shop
     drop.write_text('drop = "mugs"\nusual_orders = true\nproducts.MUG.quota = 500')
     sluice_server.apply(drop, start=True)
     for bits, result in enumerate(asyncio.run(rush())):
-        # With its own timeout, a call that is alone takes its own route.
-        assert result == hold(sluice_shop, bits) == hold(sluice_shop, bits, timeout=60)
+        assert result == hold(sluice_shop, bits)
         if bits & 4:
             result.items[0].product = "changed by its caller"
         else:
@@ -277,31 +276,9 @@ def test_a_short_call_has_the_result_of_its_own_route(sluice_server, sluice_shop
             assert sale == replace(again, repeated=False)
 
 
-def test_a_shop_sells_where_batches_are_refused(sluice_shop, monkeypatch):
-    def ask(stream, data, deadline):
-        paths.append(data.split()[1])
-        if paths[-1] == b"/v1/batch":
-            return _http.Response(404, b"<html>", True, None)
-        return send(stream, data, deadline)
-
-    sluice_shop.client.put_product("SHOE", stock=1)
-    send, paths = _sockets._ask, []
-    monkeypatch.setattr(_sockets, "_ask", ask)
-    held = sluice_shop.hold("A", "ada", {"SHOE": 1})
-    assert sluice_shop.settle(held.reference, "pi_1").order == "A#1"
-    assert list(dict.fromkeys(paths)) == [b"/v1/batch", b"/v1/carts/A", b"/v1/payments/settle"]
-
-
-# A node that was busy answers with an object, and any other with an array. These fit both.
 @pytest.mark.parametrize(
     ("part", "changed", "attempts"),
-    [
-        (rb":\[", b": [", 1),
-        (rb"]}$", b",0]}", 2),
-        (rb"answers", b"unknown", 2),
-        (rb"\[.*]", b'[["held","reference","A#1",1,[null]]]', 1),
-        (rb"\[.*]", b'[["sold","reference","A#1",1,[null]]]', 2),
-    ],
+    [(rb"^\0", b"\0", 1), (rb"\Z", b"\0", 2), (rb"(?s).\Z", b"", 2), (rb"^\0", b"\1", 2), (rb"^\0", b"\3", 2)],
 )
 def test_a_lone_hold_trusts_only_its_answer(sluice_shop, monkeypatch, part, changed, attempts):
     def ask(stream, data, deadline):
@@ -392,7 +369,7 @@ def test_a_delayed_attempt_undoes_no_later_edit(sluice_server, drop, has_ended):
         def handle(self):
             with socket.create_connection(node) as inner:
                 while request := self.request.recv(1 << 16):
-                    is_hold = b'"hold"' in request or request.startswith(b"PUT")
+                    is_hold = b"Sluice-Attempt" in request
                     if is_hold and not (passes.is_set() or (delayed and not has_ended)):
                         return delayed.append(request)
                     inner.sendall(request)
@@ -409,9 +386,7 @@ def test_a_delayed_attempt_undoes_no_later_edit(sluice_server, drop, has_ended):
             assert shop.hold("A", "ada", {"SHOE": 1})
             assert shop.hold("A", "ada", {"SHOE": 2})
             with socket.create_connection(node) as late:
-                # Without its tag, only the record of given-up attempts can stop it.
-                # The call without a timeout was a short one, which always has a tag.
-                late.sendall(delayed[0].replace(b',"tag":"0"', b" " * 10))
-                assert (b"HTTP/1.1 503" if has_ended else b'"changed"') in late.recv(1 << 16)
+                late.sendall(delayed[0])
+                assert b'"changed"' in late.recv(1 << 16)
             assert shop.show("A").items[0].quantity == 2
         proxy.shutdown()

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use sluice_protocol::cart::{CartItem, CartStamp, TicketCartItem, cart_order_id};
-use sluice_protocol::limits::{ATTEMPT_UNMARKED, BASKET_LINES_MAX, CART_NAME_MAX, NOTE_MAX};
+use sluice_protocol::cart::{CartStamp, cart_order_id};
+use sluice_protocol::limits::{ATTEMPT_UNMARKED, CART_NAME_MAX, NOTE_MAX};
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::ticket::Ticket;
-use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, TextError, UserKey};
+use sluice_protocol::{ProductKey, ReservationId, ReservationKey, TextError, UserKey};
 use smallvec::SmallVec;
 
-use super::returns::{bytes_of, check_items, request_of};
+use super::hold::{HoldHead, HoldSource, WantedItem, tickets_in};
+use super::returns::{bytes_of, check_items};
 use super::{check_keys, invalid_text, milliseconds, user_texts};
 use crate::call::CallRequest;
 use crate::error::Error;
@@ -42,22 +42,9 @@ impl Cart {
     /// Creates an empty cart. Its name has 1 to 122 bytes, and stays when its user changes.
     #[inline]
     pub fn new(name: impl Into<String>, user: impl Into<UserKey>) -> Self {
-        Self::empty(&name.into(), user.into())
-    }
-
-    /// The purchase of one item that a port passes on. The quantity must not be 0.
-    #[doc(hidden)]
-    #[inline]
-    pub fn passed_on_purchase(name: &str, user: UserKey, item: (ProductKey, u32)) -> Self {
-        let items = SmallVec::from([item]);
-        Self { items, is_passed_on: true, ..Self::empty(name, user) }
-    }
-
-    #[inline]
-    fn empty(name: &str, user: UserKey) -> Self {
         Self {
-            first: cart_order_id(name, 1),
-            user,
+            first: cart_order_id(&name.into(), 1),
+            user: user.into(),
             items: SmallVec::new(),
             deals: Vec::new(),
             deal_items: Vec::new(),
@@ -68,6 +55,28 @@ impl Cart {
             keys: Vec::new(),
             tickets: SmallVec::new(),
             hold_ms: None,
+        }
+    }
+
+    /// A copy of a hold that a port passes on, without its trace.
+    #[doc(hidden)]
+    pub fn of_hold(hold: &impl HoldSource) -> Self {
+        let HoldHead { id, user, texts, tickets, stamp, waits, hold_ms } = hold.head();
+        let text = |bytes| str::from_utf8(bytes).ok().filter(|text| !text.is_empty());
+        let deals = hold.wanted().enumerate().filter(|(_, item)| item.asks_deal);
+        Self {
+            first: ReservationKey::from_parts(id, text(texts.id)),
+            user: UserKey::from_parts(user, text(texts.user)),
+            items: hold.wanted().map(|item| (item.product.clone(), item.quantity)).collect(),
+            deals: Vec::new(),
+            deal_items: deals.map(|(nth, _)| nth).collect(),
+            stamp,
+            is_passed_on: true,
+            waits,
+            note: texts.note.to_vec(),
+            keys: texts.keys.to_vec(),
+            tickets: tickets.iter().copied().collect(),
+            hold_ms: (hold_ms > 0).then_some(hold_ms),
         }
     }
 
@@ -133,8 +142,7 @@ impl Cart {
     /// `air=…&dunk=…`. One ticket or an empty text will do too. Sluice picks for each item, and
     /// ignores the rest, also what is no ticket. The first 100 tickets count.
     pub fn with_tickets(self, list: &str) -> Self {
-        let tickets = list.split(['&', '=']).filter_map(|text| text.trim().parse().ok());
-        Self { tickets: tickets.take(BASKET_LINES_MAX).collect(), ..self }
+        Self { tickets: tickets_in(list).collect(), ..self }
     }
 
     /// Lets a new hold last for this time, instead of the shortest hold time of the products.
@@ -175,13 +183,6 @@ impl Cart {
     #[doc(hidden)]
     pub fn has_attempt(&self) -> bool {
         has_attempt(self.stamp)
-    }
-
-    /// The items in the frame of a hold. Each carries one ticket, and an empty cart has one too.
-    #[doc(hidden)]
-    #[inline]
-    pub fn frame_items(&self) -> usize {
-        self.items.len().max(self.hold_tickets().len()).max(1)
     }
 
     /// Returns the user.
@@ -232,12 +233,6 @@ impl Cart {
         })
     }
 
-    /// An empty cart needs none. Without one, a node accepts it even while memory is short.
-    #[inline]
-    fn hold_tickets(&self) -> &[Ticket] {
-        if self.items.is_empty() || self.waits { &[] } else { &self.tickets }
-    }
-
     fn name(&self) -> &str {
         let name = self.first.text().and_then(|id| id.strip_suffix("#1"));
         name.expect("no UUID has a #")
@@ -282,56 +277,53 @@ impl HoldCall<'_> {
     }
 
     pub(crate) fn to_request(self, attempt: u8) -> CallRequest {
-        let request = |run: RequestItems<'_>| request_of(run, self.texts(), &self.cart.items);
-        let lines = self.lines(attempt);
-        let tickets = self.cart.hold_tickets();
-        if tickets.is_empty() {
-            return request(RequestItems::HoldPurchase(&lines.collect::<SmallVec<_, 4>>()));
-        }
-        let pairs = lines.zip(tickets.iter().cycle());
-        let items: Vec<_> =
-            pairs.map(|(line, ticket)| TicketCartItem::new(line, *ticket)).collect();
-        request(RequestItems::HoldPurchaseWithTicket(&items))
+        let mut request = CallRequest::from(RequestItems::HoldPurchase(&[]));
+        let names = self.wanted().map(|item| bytes_of(item.product.text()).len());
+        let later = (self.frame_items() - 1) * TextFields::NONE.encoded_len();
+        let len = self.head().texts.encoded_len() + names.sum::<usize>() + later;
+        let mut encoded = Vec::with_capacity(len);
+        self.visit_items(attempt, |item, texts| {
+            request.operation = item.operation();
+            request.body.extend(item.bytes());
+            texts.encode(&mut encoded);
+        });
+        CallRequest { texts: encoded.into(), ..request }
+    }
+}
+
+impl HoldSource for HoldCall<'_> {
+    fn head(&self) -> HoldHead<'_> {
+        HoldHead { stamp: self.stamp, ..self.cart.head() }
     }
 
-    /// Passes each item alone to `visit`, with its texts. It allocates nothing.
-    #[inline]
-    pub(crate) fn visit_items(
-        &self,
-        attempt: u8,
-        mut visit: impl FnMut(RequestItems<'_>, TextFields<'_>),
-    ) {
-        let mut texts = self.texts();
-        let mut tickets = self.cart.hold_tickets().iter().cycle();
-        for (nth, line) in self.lines(attempt).enumerate() {
-            texts.product = bytes_of(self.cart.items.get(nth).and_then(|(it, _)| it.text()));
-            match tickets.next().map(|ticket| TicketCartItem::new(line, *ticket)) {
-                Some(item) => visit(RequestItems::HoldPurchaseWithTicket(&[item]), texts),
-                None => visit(RequestItems::HoldPurchase(&[line]), texts),
-            }
-            texts = TextFields::NONE;
-        }
+    fn wanted(&self) -> impl ExactSizeIterator<Item = WantedItem<'_>> {
+        self.cart.wanted()
     }
+}
 
+#[doc(hidden)]
+impl HoldSource for Cart {
     #[inline]
-    fn texts(&self) -> TextFields<'_> {
-        let Cart { first, user, note, keys, .. } = self.cart;
+    fn head(&self) -> HoldHead<'_> {
+        let Self { first, user, note, keys, tickets, .. } = self;
         let id = bytes_of(first.text());
-        TextFields { user: bytes_of(user.text()), id, note, keys, ..TextFields::NONE }
+        HoldHead {
+            id: first.id(),
+            user: user.id(),
+            texts: TextFields { user: bytes_of(user.text()), id, note, keys, ..TextFields::NONE },
+            tickets,
+            stamp: self.stamp,
+            waits: self.waits,
+            hold_ms: self.hold_ms.unwrap_or(0),
+        }
     }
 
-    /// An empty cart has one line without a product, and so has each ticket beyond the items.
-    fn lines(&self, attempt: u8) -> impl Iterator<Item = CartItem> {
-        let cart = self.cart;
-        let count = cart.frame_items();
-        let items = cart.items.iter().map(|(product, quantity)| (product.id(), *quantity));
-        let nothing = std::iter::repeat_n((ProductId(0), 0), count - cart.items.len());
-        items.chain(nothing).enumerate().map(move |(nth, (product, quantity))| {
-            let mut reserve = ReserveItem::new(cart.first_id(), product, cart.user.id(), quantity);
-            reserve.attempt = attempt;
-            CartItem::new(reserve, count as u8, self.stamp, cart.hold_ms.unwrap_or(0))
-                .with_deal(cart.asks_deal(nth))
-                .with_wait(cart.waits && quantity > 0)
+    #[inline]
+    fn wanted(&self) -> impl ExactSizeIterator<Item = WantedItem<'_>> {
+        self.items.iter().enumerate().map(|(nth, (product, quantity))| WantedItem {
+            product,
+            quantity: *quantity,
+            asks_deal: self.asks_deal(nth),
         })
     }
 }

@@ -108,8 +108,8 @@ async def a_refusal_after_a_lost_batch_stays_true(stage: Stage) -> None:
 @scenario(http_only=True, since="0cc466a9")
 async def a_batch_whose_answers_are_lost_or_mixed_up_takes_effect_once(stage: Stage) -> None:
     async def drop_one_answer(passage: Passage) -> bytes:
-        batch = wire.document(await deliver(passage))
-        return wire.response(200, batch | {"answers": batch["answers"][1:]})
+        reply = await deliver(passage)
+        return wire.changed(passage.message, reply, lambda it: it | {"answers": it["answers"][1:]})
 
     for held, fault in [
         (3, lose_reply),
@@ -240,16 +240,20 @@ async def a_gateway_may_refuse_the_route_of_batches(stage: Stage) -> None:
     async def refuse(_: Passage) -> bytes:
         return wire.response(403, "<html>Forbidden</html>")
 
+    async def refuse_batches(passage: Passage) -> bytes:
+        return await (refuse if wire.calls(passage.message) else deliver)(passage)
+
     # The client learns it for each address.
     shop = await stage.client(nodes=stage.proxy.urls[:1])
-    replies = await Jam(stage, refuse).pass_together(shop, holds(stage, 5))
-    assert tally(replies) == {"held": 5}, replies
-    # Each call now has its own request, and they do not wait for each other.
-    jam = Jam(stage, refuse)
-    replies = asyncio.create_task(shop.together(holds(stage, 20)))
-    await until(lambda: stage.proxy.seen["hold"] == 20)
-    await jam.open()
-    assert tally(await replies) == {"held": 5, "refused:insufficient": 15}
+    orders = [(await shop.hold("held"))["order"] for _ in range(10)]
+    stage.proxy.always("cancel", refuse_batches)
+    while not any(len(wire.calls(it)) > 1 for it in stage.proxy.messages):
+        replies = await shop.together([{"call": "cancel", "id": it} for it in orders])
+        assert tally(replies) == {"cancelled": 10}, replies
+    # A frame has no other way.
+    stage.proxy.always("hold", refuse)
+    assert "refused the request with HTTP 403" in (await shop.hold("outcome_unknown"))["message"]
+    await stage.stock()
 
 
 @scenario(http_only=True, nodes="own")

@@ -2,7 +2,6 @@
 
 import asyncio
 import itertools
-import json
 import random
 from collections.abc import Callable
 
@@ -129,18 +128,16 @@ async def a_full_cluster_cannot_hide_a_hold(stage: Stage) -> None:
 
 @scenario(http_only=True)
 async def later_servers_and_other_framings(stage: Stage) -> None:
-    async def newer(passage: Passage) -> str:
-        return json.dumps(
-            {"later": [{"a": -1.5e30}, None], **wire.document(await deliver(passage))}
-        )
+    async def newer(passage: Passage) -> bytes:
+        reply, added = await deliver(passage), {"later": [{"a": -1.5e30}, None]}
+        return wire.body_of(wire.changed(passage.message, reply, lambda it: added | it))
 
     async def chunked(passage: Passage) -> bytes:
-        chunks = "".join(f"1\r\n{letter}\r\n" for letter in await newer(passage))
-        return f"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}0\r\n\r\n".encode()
+        chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in await newer(passage))
+        return b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + chunks + b"0\r\n\r\n"
 
     async def until_close(passage: Passage) -> None:
-        head = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n"
-        passage.client.write((head + await newer(passage)).encode())
+        passage.client.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n" + await newer(passage))
 
     shop = await stage.client()
     for framing in (chunked, until_close):

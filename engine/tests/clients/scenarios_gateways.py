@@ -56,8 +56,6 @@ async def interim_responses_are_skipped(stage: Stage) -> None:
 @scenario(http_only=True)
 async def a_refusal_is_named_after_one_attempt_for_each_node(stage: Stage) -> None:
     held, shop = await (await stage.client()).hold("held"), await stage.client()
-    # The refusal of a batch would only end the batches.
-    alone = {"timeout_ms": PATIENT_MS}
     for status, body, words in [
         (301, "", "HTTP 301"),
         (401, {"code": "expired"}, "HTTP 401"),
@@ -67,8 +65,8 @@ async def a_refusal_is_named_after_one_attempt_for_each_node(stage: Stage) -> No
         for kind in ("hold", "settle", "read"):
             stage.proxy.always(kind, refusal)
         errors = await asyncio.gather(
-            shop.hold("outcome_unknown", **alone),
-            shop.settle(held, "outcome_unknown", **alone),
+            shop.hold("outcome_unknown"),
+            shop.settle(held, "outcome_unknown"),
             shop.show_product("unavailable", product=stage.name),
         )
         for message in (it["message"] for it in errors):
@@ -77,7 +75,7 @@ async def a_refusal_is_named_after_one_attempt_for_each_node(stage: Stage) -> No
     # The third node answers, and a rate limit ends.
     for plan in ([refusal] * 2, [canned(wire.response(429, ""))] * 3):
         stage.proxy.plan("hold", plan)
-        await shop.hold("held", **alone)
+        await shop.hold("held")
     await stage.stock(held=3)
 
 
@@ -97,7 +95,7 @@ async def each_request_has_the_headers(stage: Stage) -> None:
     headers = {"X-Api-Key": "a b\n", "user-Agent": "shop/7", "Host": "localhost"}
     for settings in ({}, {"headers": headers}):
         await (await stage.client(**settings)).hold("held")
-    plain, extended = (it.decode().lower() for it in stage.proxy.messages)
+    plain, extended = (it.decode("latin1").lower() for it in stage.proxy.messages)
     [agent] = re.findall(r"\nuser-agent: (sluice-(?:python|node|java)/\d\S+)\r", plain)
     found = sorted(re.findall(r"\n((?:accept|host|user-agent|x-api-key): .*)\r", extended))
     assert found == ["accept: */*", "host: localhost", f"user-agent: shop/7 {agent}", "x-api-key: a b"]

@@ -21,8 +21,7 @@ def later(**words: str) -> Callable:
         return words.get(value, value)
 
     async def fault(passage: Passage) -> bytes:
-        reply = await deliver(passage)
-        return wire.response(int(reply.split()[1]), change(wire.document(reply)))
+        return wire.changed(passage.message, await deliver(passage), change)
 
     return fault
 

@@ -15,7 +15,7 @@ from servers import kill
 from stage import PATIENT, Client, Stage, TooSlow, scenario
 
 # The tag 0 says that a cart is new. The server has named any other one.
-NAMED_TAG = re.compile(rb'"tag":"[1-9]')
+NAMED_TAG = re.compile(rb"(?s)\x03tag.[1-9]")
 NUMBERS = itertools.count()
 
 

@@ -5,12 +5,10 @@ import time
 
 import wire
 from proxy import delay
-from stage import PATIENT_MS, Client, Stage, scenario
+from stage import Client, Stage, scenario
 
-# The client makes batches itself, and `poll` delivers the events of the stream.
-WITHOUT_CALL = {"batch", "streamEvents"}
-# With its own timeout, no call of a `Shop` that is alone is a batch.
-ALONE = {"timeout_ms": PATIENT_MS}
+# `poll` delivers the events of the stream, and a `Shop` sends the others in frames.
+WITHOUT_CALL = {"streamEvents", "holdCart", "announcePayment", "settle"}
 
 
 def numbers(record: dict, *names: str) -> list[int]:
@@ -46,7 +44,7 @@ async def use_products(shop: Client, name: str) -> None:
 
 async def use_orders(shop: Client, name: str) -> None:
     user, product = f"{name}+a@example.com", {"product": name}
-    holds = [(await shop.hold("held", user=user, **ALONE))["order"] for _ in range(5)]
+    holds = [(await shop.hold("held", user=user))["order"] for _ in range(5)]
     listed = await entries(shop, "list_user_reservations", user=user, page_size=2, **product)
     assert sorted(it["id"] for it in listed) == sorted(holds)
     await shop.extend("reserved", id=holds[0], deadline_ms=int(listed[0]["deadline_ms"]) + 1000)
@@ -58,7 +56,7 @@ async def use_orders(shop: Client, name: str) -> None:
     held, card = await shop.hold("held", cart=name, user=user, quantity=2), "card:0000000a-000000000000000b"
     order, items = held["order"], [{"product": name, "quantity": 1}]
     await shop.shop_paying("kept", reference=held["reference"])
-    await shop.settle(held, "sold", keys=[card], **ALONE)
+    await shop.settle(held, "sold", keys=[card])
     await shop.shop_show("paid_cart", cart=name)
     assert (await shop.show_reservation("confirmed", id=order, ok=True))["keys"] == [card]
     await shop.return_units("done", order=order, items=items)

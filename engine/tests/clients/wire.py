@@ -5,7 +5,10 @@ import json
 import re
 import struct
 import zlib
+from collections.abc import Callable
 from contextlib import closing
+
+import shop_frame
 
 KINDS = {0x01: "hello", 0x08: "hold", 0x09: "hold", 0x0B: "settle", 0x12: "cancel", 0x39: "ack"}
 KINDS |= {0x0D: "return", 0x13: "give_up", 0x2A: "return"}
@@ -73,9 +76,11 @@ def frame(kind: int, body: bytes) -> bytes:
     return header + struct.pack("<I", zlib.crc32(header + body)) + body
 
 
-def message(start: str, body: str) -> bytes:
-    head = f"{start}\r\nContent-Type: application/json\r\nContent-Length: {len(body)}"
-    return f"{head}\r\n\r\n{body}".encode()
+def message(start: str, body: str | bytes) -> bytes:
+    """Bytes are a frame."""
+    media_type = "application/json" if isinstance(body, str) else shop_frame.MEDIA_TYPE
+    body = body.encode() if isinstance(body, str) else body
+    return f"{start}\r\nContent-Type: {media_type}\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
 
 
 def request(method: str, path: str, body: dict) -> bytes:
@@ -83,21 +88,40 @@ def request(method: str, path: str, body: dict) -> bytes:
     return message(start, "" if method == "GET" else json.dumps(body))
 
 
-def response(status: int, body: dict | str) -> bytes:
-    return message(f"HTTP/1.1 {status} Proxy", body if isinstance(body, str) else json.dumps(body))
+def response(status: int, body: dict | str | bytes) -> bytes:
+    return message(f"HTTP/1.1 {status} Proxy", json.dumps(body) if isinstance(body, dict) else body)
 
 
 def reply(request: bytes, status: int, body: dict) -> bytes:
     """The response with which a node gives each call of this request this answer."""
-    if batch := calls(request):
-        return response(200, {"status": "done", "answers": [body] * len(batch)})
-    return response(status, body)
+    answers = [body] * len(calls(request))
+    if is_frame(request):
+        return response(200, shop_frame.write_answers(answers))
+    return response(200, {"status": "done", "answers": answers}) if answers else response(status, body)
+
+
+def changed(request: bytes, reply: bytes, change: Callable[[dict], dict]) -> bytes:
+    """Changes the document of a response. That of a frame has only its `answers`."""
+    if not is_frame(reply):
+        return response(int(reply.split()[1]), change(document(reply)))
+    answers = shop_frame.read_answers(body_of(reply), calls(request))
+    return response(200, shop_frame.write_answers(change({"answers": answers})["answers"]))
+
+
+def is_frame(message: bytes) -> bool:
+    return shop_frame.MEDIA_TYPE.encode() in message.split(b"\r\n\r\n", 1)[0]
+
+
+def body_of(message: bytes) -> bytes:
+    return message.split(b"\r\n\r\n", 1)[1]
 
 
 def document(response: bytes) -> dict:
-    return json.loads(response.split(b"\r\n\r\n", 1)[1])
+    return json.loads(body_of(response))
 
 
 def calls(message: bytes) -> list[dict | list]:
-    """Those of a batch. Any other request has none."""
+    """Those of a batch or a frame. Any other request has none."""
+    if is_frame(message):
+        return shop_frame.read_calls(body_of(message))
     return document(message)["calls"] if message.startswith(b"POST /v1/batch ") else []

@@ -7,8 +7,9 @@ use sluice_client::new_reservation_id;
 use sluice_testkit::harness::{ClusterHarness, run, seed};
 use sluice_testkit::http_client::{HttpClient, ack_request, sequences};
 use sluice_testkit::ports::call::{Call, cancel, claim, hold_cart, join, restock, show_line};
-use sluice_testkit::ports::{HttpPort, Port, RedisPort, Reply};
+use sluice_testkit::ports::{FramePort, HttpPort, Port, RedisPort, Reply};
 use sluice_testkit::resp_client::RespClient;
+use sluice_testkit::shop_frame::ShopFrame;
 use sluice_testkit::until;
 
 use crate::sales::{apply, expect};
@@ -48,6 +49,34 @@ fn buyers_and_a_consumer_continue_on_other_nodes_after_a_fail_over() {
         first.done(&ack_request(&rest));
         assert_eq!(second.done("GET /v1/groups/orders")["cursor"], "4");
         assert_eq!(first.done("GET /v1/products/7")["free"], "3");
+    });
+}
+
+#[test]
+fn a_follower_passes_a_frame_on_and_keeps_its_holds_over_a_fail_over() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &["--adapter-deadline", "30s"]).await;
+        let leader = harness.leader().await;
+        let http = http_of(&harness, leader % 3 + 1);
+        http.done(r#"PUT /v1/products/AIR {"stock":"100"}"#);
+        let follower = FramePort { address: http.address, is_direct: true };
+        let mut frame = ShopFrame::default();
+        (0..256).for_each(|nth| frame.hold(&format!("c{nth}"), "ada", &[("AIR", 1)], &[]));
+        let references = || {
+            let answers = follower.answers(&frame);
+            let (held, refused): (Vec<_>, _) = answers.iter().partition(|it| it["code"].is_null());
+            assert!(refused.iter().all(|it| it["code"] == "insufficient"), "{refused:?}");
+            held.iter().map(|it| it["reference"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+        };
+        let held = references();
+        assert_eq!(held.len(), 100);
+        harness.kill(leader);
+        assert_eq!(references(), held);
+
+        let mut payments = ShopFrame::default();
+        held.iter().for_each(|reference| payments.settle(reference, reference, &[]));
+        assert!(follower.answers(&payments).iter().all(|it| it["status"] == "sold"));
+        assert_eq!(http.done("GET /v1/products/AIR")["sold"], "100");
     });
 }
 

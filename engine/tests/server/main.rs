@@ -34,5 +34,6 @@ mod redis_port;
 mod redis_syntax;
 mod scenarios;
 mod shared_frames;
+mod shop_frames;
 mod statement_details;
 mod statements;

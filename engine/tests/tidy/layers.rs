@@ -146,6 +146,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-mysql",
             "sluice-relay",
             "sluice-door",
+            "sluice-adapter",
             "sluice-launcher",
             "sluice-audit",
             "sluice-testkit",

@@ -10,7 +10,6 @@ use super::{files, is_test, tidy};
 
 /// Files with one `match` whose wildcard is right for every outcome, and the reason.
 const OPEN_MATCHES: &[(&str, &str)] = &[
-    ("engine/node/ports/src/command/carts.rs", "the wildcard returns the report"),
     ("engine/node/ports/src/command/lines.rs", "the wildcard returns the report"),
     ("engine/node/ports/src/wish_cache.rs", "other outcomes are not cached"),
     ("engine/staff/support/src/obstacle.rs", "other outcomes keep their general advice"),

@@ -18,7 +18,9 @@ use sluice_core::replica::peer::{
     ClockReport, Envelope, PeerHello, PeerIdentity, PeerMessage, PeerRefusal, SnapshotChunk,
     SnapshotFileId,
 };
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::ids::ClusterId;
+use sluice_protocol::payment::Reference;
 use sluice_storage::wal::record::{self, LogState};
 use sluice_storage::wal::sync_mark::{self, SyncMark};
 
@@ -83,6 +85,19 @@ fn the_targets_accept_their_first_inputs_with_purchases() {
         try_input("frame", &[&[1], frame.as_slice()].concat());
     }
     try_input("session", &requests::plan_with_bytes(&frames.concat()));
+}
+
+#[test]
+fn the_target_accepts_its_first_frames_of_a_shop() {
+    let hold = b"\x01\x01c\x03ada\x01\x00\x03AIR\x011\x00".as_slice();
+    let with_options =
+        b"\x01\x01d\x03kim\x02\x00\x012\x01\x017\x011\x02\x04note\x02hi\x05deals\x017";
+    let reference = Reference::new(cart_order_id("c", 1).id(), 1, 1, 1).to_string();
+    let reference = [&[reference.len() as u8], reference.as_bytes()].concat();
+    let paying = [b"\x02", &reference[..], b"\x01\x04slow\x04true"].concat();
+    let settle = [b"\x03", &reference[..], b"\x02pi\x00"].concat();
+    try_input("shop_frame", hold);
+    try_input("shop_frame", &[hold, with_options, &paying, &settle].concat());
 }
 
 /// One cart is held, announced, sold and returned. The other changes, and is paid late and twice.

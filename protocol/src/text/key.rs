@@ -57,6 +57,17 @@ macro_rules! key {
                 Self { id, text: text.map(Into::into) }
             }
 
+            /// The id and the text that [`Self::from_str`] would give, without an allocation.
+            ///
+            /// # Errors
+            /// The same.
+            #[doc(hidden)]
+            #[inline]
+            pub fn read_parts(text: &str) -> Result<($id, &str), TextError> {
+                check_name(text)?;
+                Ok($plain(text).map_or_else(|| ($of_text(text), text), |id| (id.into(), "")))
+            }
+
             /// The number under which the ledger stores it.
             pub fn id(&self) -> $id {
                 self.id

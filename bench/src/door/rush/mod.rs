@@ -3,11 +3,10 @@
 //!
 //! Puzzles are trivial, and a cache serves the files and the public state.
 //!
-//! - `hosts`: the prepared services; `page`: a visitor, who uses the `connections`
+//! - `page`: a visitor, who uses the `connections`
 //! - `throttle`: makes the door slow; `report`: the figures
 
 mod connections;
-mod hosts;
 mod page;
 mod report;
 mod throttle;
@@ -29,7 +28,6 @@ use tokio::task::{JoinSet, LocalSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::connections::DoorConnections;
-use self::hosts::{DROP, PreparedHosts};
 use self::page::{PublicState, RushCrowd, visit};
 use self::report::{DoorRushReport, RushPhase, RushReading};
 use self::throttle::ProcessThrottle;
@@ -39,6 +37,7 @@ use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::process::ProcessStats;
 use crate::runtime::runtime;
+use crate::server::prepared::{DROP, PreparedHosts};
 use crate::server::sluice::binary;
 use crate::shops::{ShopProgram, install};
 

@@ -22,7 +22,7 @@
 //! - [`until`], [`wait_until`]: wait for a condition, in a task or in a thread
 //! - [`redis_library`]: builds and runs programs that use a Redis library
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
-//! - [`http_request`]: sends one HTTP request
+//! - [`http_request`]: sends one HTTP request; [`shop_frame`]: the body of a shop's calls
 //! - [`fake`]: a simulated server, for the tests of the client
 //! - [`sample_log`]: entries and stores, for the tests of the log
 //! - [`saved_forms`]: a text in each form that editors save
@@ -85,6 +85,8 @@ pub mod sample_checkout;
 pub mod sample_events;
 pub mod sample_log;
 pub mod saved_forms;
+#[allow(missing_docs, reason = "the names of most fields and steps say everything")]
+pub mod shop_frame;
 pub mod site;
 mod test_server;
 mod until;

@@ -1,8 +1,8 @@
 //! The Redis port and the HTTP port of a node.
 //!
 //! These ports translate requests, and decide nothing about the stock. The net threads serve their
-//! connections. On the leader, a net thread passes the frequent requests to its own frontend. The
-//! adapter threads send all others to the leader with the client crate. So the ports work on every
+//! connections, and turn the calls of shops into the items of the core. The adapter threads send
+//! all others to the leader with the client crate. So the ports work on every
 //! node, and a request waits for the next leader during a fail-over.
 //!
 //! The modules from the top down. No module uses one above it:

@@ -7,6 +7,10 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::task::{Wake, Waker};
 
 use prometheus_client::metrics::gauge::Gauge;
+use sluice_client::passed_on::pass_frame_on;
+use sluice_protocol::Answer;
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::text::TextList;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_rustls::rustls::ServerConnection;
@@ -49,6 +53,8 @@ pub(crate) enum PortMessage {
     Accepted(PortSocket),
     /// Connections, and the replies to their batches.
     Replies(Vec<(u64, Vec<BatchReply>)>),
+    /// The number of a frame that was passed on, the answers to its items, and their texts.
+    Answered(u64, Vec<Answer>, TextList),
     /// hyper has read or written bytes of this connection, or has ended. Or Sentinel has events.
     Ready(u64),
     /// The ports are closing.
@@ -74,6 +80,20 @@ impl PortLink {
     /// Returns a waker that makes the net thread look at this connection.
     pub(crate) fn waker(&self, connection: u64) -> Waker {
         Arc::new(ConnectionWaker(self.sender.clone(), connection)).into()
+    }
+
+    /// Sends the frame with this number to the leader. Frames of one `turn` keep their order.
+    pub(crate) fn pass_on(&self, turn: u64, number: u64, items: RequestItems<'_>, texts: TextList) {
+        let worker = &self.workers[turn as usize % self.workers.len()];
+        let context = Arc::clone(&worker.context);
+        let sender = self.sender.clone();
+        let operation = items.operation();
+        let bytes = items.bytes().to_vec();
+        worker.runtime.spawn(async move {
+            let items = RequestItems::parse(operation, &bytes).expect("these are its own bytes");
+            let (answers, texts) = pass_frame_on(context.client(), items, &texts).await;
+            sender.send(PortMessage::Answered(number, answers, texts));
+        });
     }
 
     /// The index of the adapter thread that works for this connection.

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use sluice_access::accounts::Login;
 
-use crate::command::{AdapterCommand, BatchReply};
+use crate::command::{BatchReply, PortBatch};
 
 /// The protocol of one connection. If [`Self::batch`] has commands after [`Self::step`], the
 /// connection calls [`Self::complete`] before the next step.
 pub(crate) trait PortSession {
     /// Removes requests from the start of the input, and does a limited amount of work for them.
     fn step(&mut self, input: SessionInput<'_>) -> SessionNeed;
-    fn batch(&self) -> Option<(&Login, &[AdapterCommand])>;
+    fn batch(&self) -> Option<(&Login, PortBatch<'_>)>;
     /// Takes one reply for each command of the batch. Returns whether the connection stays open.
     fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool;
     fn outgoing(&self) -> &[u8];

@@ -245,7 +245,7 @@ class PurchaseTest {
     }
 
     @Test
-    void aCallHasTheSameResultInABatchAndOnItsOwnRoute() throws IOException {
+    void aCallHasTheSameResultAmongOthersAndAlone() throws IOException {
         Map.of("77", 1000, "MUG", 1000, "NONE", 0).forEach(client::putProduct);
         apply("drop = 'mugs'\nusual_orders = true\nproducts.MUG.quota = 500");
         sluice.startDrop("mugs");
@@ -372,24 +372,22 @@ class PurchaseTest {
     void aDelayedAttemptUndoesNoLaterEdit() throws IOException {
         var loopback = InetAddress.getLoopbackAddress();
         var buffer = new byte[4096];
-        String delayed;
+        int length;
         try (var stalled = new ServerSocket(0, 9, loopback);
                 var hasty = new Client("http://127.0.0.1:" + stalled.getLocalPort(),
                     options -> options.timeout(Duration.ofSeconds(2)))) {
             assertThrows(SluiceException.OutcomeUnknown.class,
                 () -> new Shop(hasty).hold("late", "ada", pairs(1)));
             try (var first = stalled.accept()) {
-                delayed = new String(buffer, 0, first.getInputStream().read(buffer), StandardCharsets.UTF_8);
+                length = first.getInputStream().read(buffer);
             }
         }
         assertInstanceOf(Held.class, shop.hold("late", "ada", pairs(1)));
         assertInstanceOf(Released.class, shop.release("late", "ada"));
         try (var late = new Socket(loopback, URI.create(sluice.url()).getPort())) {
-            // Without its tag, only the record of given-up attempts can stop it.
-            String untagged = delayed.replace(",\"tag\":\"0\"", " ".repeat(10));
-            late.getOutputStream().write(untagged.getBytes(StandardCharsets.UTF_8));
-            String status = new String(late.getInputStream().readNBytes(12), StandardCharsets.US_ASCII);
-            assertEquals("HTTP/1.1 503", status);
+            late.getOutputStream().write(buffer, 0, length);
+            String reply = new String(buffer, 0, late.getInputStream().read(buffer), StandardCharsets.UTF_8);
+            assertTrue(reply.contains("\"code\":\"changed\""), reply);
         }
         assertEquals(new EmptyCart(), shop.show("late"));
     }

@@ -55,6 +55,10 @@ impl Call {
         Self { verb, fields: Map::new(), is_malformed: false }
     }
 
+    pub fn is_hold(&self) -> bool {
+        self.verb == Verb::HoldCart
+    }
+
     /// Sets a field.
     pub fn with(&self, name: &str, value: impl Into<Value>) -> Self {
         let mut call = self.clone();

@@ -2,13 +2,16 @@
 //!
 //! - `call`: a request, in words that belong to no port; `reply`: its reply
 //! - `native`, `redis`, `http`: each translates them, and checks what all its replies must have
+//! - `batch`: a shop's calls as a frame, and as short calls
 
+mod batch;
 pub mod call;
 mod http;
 mod native;
 mod redis;
 mod reply;
 
+pub use self::batch::{FramePort, ShortCallPort};
 use self::call::Call;
 pub use self::http::HttpPort;
 pub use self::native::NativePort;

@@ -6,12 +6,12 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, de};
-use sluice_client::passed_on::{cart_result, name_drawn_products, visit_cart};
+use sluice_client::passed_on::{HoldSource, cart_result, name_drawn_products};
 use sluice_client::{Cart, CartOutcome, CartResult, Client, ReservationId, TraceParent};
 use sluice_json::carts::cart_view;
 use sluice_protocol::Answer;
 use sluice_protocol::cart::cart_order_id;
-use sluice_protocol::limits::{BASKET_LINES_MAX, CART_NAME_MAX, HOLD_AGE_MS_MAX, QUANTITY_MAX};
+use sluice_protocol::limits::{ATTEMPT_UNMARKED, BASKET_LINES_MAX, HOLD_AGE_MS_MAX, QUANTITY_MAX};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::report::{ReportStatus, refusal};
 use sluice_protocol::text::TextFields;
@@ -102,6 +102,10 @@ struct HeldLineInput {
 }
 
 impl HoldCartInput {
+    pub(super) fn new(cart: Cart, traceparent: TraceValue) -> Self {
+        Self { cart, traceparent, conflict: None }
+    }
+
     /// Reads the arguments of `SLUICE.CART cart HOLD` without serde. After `None`, the syntax in
     /// the table reads them, or says what is wrong.
     pub(crate) fn from_words(words: &[&[u8]]) -> Option<Self> {
@@ -131,28 +135,6 @@ impl HoldCartInput {
         }
         fields.traceparent = TraceValue(trace.flatten());
         Self::try_from(fields).ok()
-    }
-
-    /// What [`Self::from_short_call`] gives for one item and at most a ticket, if that is a hold.
-    #[inline]
-    pub(crate) fn of_one_item(
-        [cart, user, product]: [&str; 3],
-        quantity: u32,
-        ticket: Option<&str>,
-    ) -> Option<Box<Self>> {
-        if !(1..=CART_NAME_MAX).contains(&cart.len()) || !(1..=QUANTITY_MAX).contains(&quantity) {
-            return None;
-        }
-        let item = (product.parse().ok().filter(|_| product != "0")?, quantity);
-        let user = user.parse().ok()?;
-        let mut cart = Cart::passed_on_purchase(cart, user, item);
-        if let Some(text) = ticket {
-            cart = match TicketsValue::from_word(text.as_bytes())?.0 {
-                CartTickets::One(ticket) => cart.with_ticket(ticket),
-                CartTickets::List(list) => cart.with_tickets(&list),
-            };
-        }
-        Some(Box::new(Self { cart, traceparent: TraceValue(None), conflict: None }))
     }
 
     /// Reads the elements of a short call after `"hold"`.
@@ -195,19 +177,19 @@ impl HoldCartInput {
         }
         // Only the first item has the trace.
         let mut trace = self.traceparent.0;
-        visit_cart(&self.cart, |item, texts| {
+        self.cart.visit_items(ATTEMPT_UNMARKED, |item, texts| {
             visit(item, TextFields { trace: trace.take().as_ref(), ..texts });
         });
     }
 
-    /// The reply to the final answers of the items. `None` if it needs a read.
+    /// The reply to the final answers of the items, if they need no read.
     pub(super) fn reply_without_read(
         &self,
         answers: &[Answer],
         texts: AnswerTexts<'_>,
-    ) -> Option<BatchReply> {
+    ) -> BatchReply {
         let found = cart_result(&self.cart, answers);
-        Some(match found.map(|found| found.with_items(&self.cart, |nth| texts.get(nth))) {
+        match found.map(|found| found.with_items(&self.cart, |nth| texts.get(nth))) {
             Ok(CartResult {
                 outcome: CartOutcome::Reserved { sequence, deadline_ms, repeated, .. },
                 order: Some(order),
@@ -228,11 +210,9 @@ impl HoldCartInput {
                 turn_ends_ms,
                 items,
             })),
-            Ok(CartResult { outcome: CartOutcome::BadTicket { .. }, .. }) => return None,
-            Ok(_) if answers.iter().any(|it| it.refusing_draw().is_some()) => return None,
             Ok(found) => BatchReply::Other(found.report().into()),
             Err(error) => BatchReply::Other(error.into()),
-        })
+        }
     }
 
     /// Reads the names of the drawn products that have caused a refusal.

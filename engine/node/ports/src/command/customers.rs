@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, de};
 use sluice_client::{BuyerKey, BuyerKeyError};
 use sluice_protocol::limits::ORDER_KEYS_MAX;
 
-use super::arguments::Argument;
+use super::arguments::{Argument, ArgumentError};
 use super::values::UserValue;
 
 /// The buyer keys of a request. No error repeats one, because it may be a card number.
@@ -20,6 +20,12 @@ impl KeysValue {
     pub(super) fn push(&mut self, word: &[u8]) -> Result<(), BuyerKeyError> {
         self.0.push(str::from_utf8(word).map_err(|_| BuyerKeyError::Form)?.parse()?);
         BuyerKey::are_of_one_order(&self.0).then_some(()).ok_or(BuyerKeyError::TooMany)
+    }
+
+    /// Adds the value of an option `keys` in a frame.
+    pub(super) fn push_option(&mut self, text: &str) -> Result<(), ArgumentError> {
+        let pushed = self.push(text.as_bytes());
+        pushed.map_err(|error| ArgumentError::new("keys", format!("is invalid: {error}")))
     }
 
     pub(super) fn of(keys: Option<&Self>) -> &[BuyerKey] {

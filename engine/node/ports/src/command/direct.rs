@@ -1,15 +1,18 @@
-//! The commands that a net thread of the leader passes directly to its frontend: their items, and
-//! the meaning of their answers.
+//! The commands whose items a net thread makes itself, and the meaning of their answers. The leader
+//! passes these items to its frontend, and any other node to the leader.
 //!
 //! A net thread makes one attempt. An adapter thread makes all further ones with the client. Each
 //! hold is unmarked in all its attempts, so only the doubt must travel with it.
 
 use sluice_client::Client;
+use sluice_client::passed_on::{HoldSource, write_refusal_key};
+use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::report::ReportStatus;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, Status};
 
+use super::call_frame::FramedHold;
 use super::carts::HoldCartInput;
 use super::payments::{PayingInput, SettleInput};
 use super::refusal_texts::RefusalTexts;
@@ -19,6 +22,7 @@ use super::reply::{AdapterReply, AdapterResult, BatchReply};
 #[derive(Clone, Copy)]
 pub(crate) enum DirectCommand<'a> {
     HoldCart(&'a HoldCartInput),
+    FramedHold(FramedHold<'a>),
     Settle(&'a SettleInput),
     AnnouncePayment(&'a PayingInput),
 }
@@ -57,6 +61,8 @@ pub(crate) enum CommandProgress {
     InDoubt,
     /// The items have these final answers, but the reply needs a read.
     NeedsRead(KeptAnswers),
+    /// An adapter thread has it, or a command that gets the same reply, at this index.
+    Forwarded(usize),
     Answered(BatchReply),
 }
 
@@ -66,6 +72,8 @@ pub(crate) struct KeptAnswers {
     pub(super) answers: Box<[Answer]>,
     /// The order that the first answer names, such as that of an unpaid cart.
     pub(super) order: Box<[u8]>,
+    /// Whether other commands get its reply too.
+    pub(super) is_shared: bool,
 }
 
 impl CommandProgress {
@@ -86,7 +94,7 @@ impl CommandProgress {
     pub(crate) fn into_reply(self) -> Option<BatchReply> {
         match self {
             Self::Answered(reply) => Some(reply),
-            Self::Open | Self::PutOff | Self::InDoubt | Self::NeedsRead(_) => None,
+            _ => None,
         }
     }
 }
@@ -95,7 +103,7 @@ impl DirectCommand<'_> {
     #[inline]
     pub(crate) fn stage(self) -> DirectStage {
         match self {
-            Self::HoldCart(_) => DirectStage::Hold,
+            Self::HoldCart(_) | Self::FramedHold(_) => DirectStage::Hold,
             Self::Settle(_) | Self::AnnouncePayment(_) => DirectStage::Payment,
         }
     }
@@ -104,6 +112,7 @@ impl DirectCommand<'_> {
     pub(crate) fn item_count(self) -> usize {
         match self {
             Self::HoldCart(it) => it.cart.frame_items(),
+            Self::FramedHold(it) => it.frame_items(),
             Self::Settle(_) | Self::AnnouncePayment(_) => 1,
         }
     }
@@ -113,6 +122,7 @@ impl DirectCommand<'_> {
     pub(crate) fn visit_items(self, visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
         match self {
             Self::HoldCart(it) => it.visit_items(visit),
+            Self::FramedHold(it) => it.visit_items(ATTEMPT_UNMARKED, visit),
             Self::Settle(it) => it.visit_item(visit),
             Self::AnnouncePayment(it) => it.visit_item(visit),
         }
@@ -134,19 +144,25 @@ impl DirectCommand<'_> {
         if matches!(status, Some(Status::OutcomeUnknown) | None) {
             return CommandProgress::InDoubt;
         }
-        let needs_read = || {
+        if answers[0].is_paused() || self.stage() == DirectStage::Hold && needs_names(answers) {
             let order = texts.get(0).id.into();
-            CommandProgress::NeedsRead(KeptAnswers { answers: answers.into(), order })
-        };
-        if answers[0].is_paused() {
-            return needs_read();
+            let kept = KeptAnswers { answers: answers.into(), order, is_shared: false };
+            return CommandProgress::NeedsRead(kept);
         }
-        match self.reply_without_read(answers, texts, refusals) {
-            Some(reply) if answers[0].is_forgotten_early() => CommandProgress::Answered(
-                BatchReply::Other(AdapterReply::from(reply).forgotten_early()),
-            ),
-            Some(reply) => CommandProgress::Answered(reply),
-            None => needs_read(),
+        let reply = self.reply_without_read(answers, texts, refusals);
+        CommandProgress::Answered(match answers[0].is_forgotten_early() {
+            true => BatchReply::Other(AdapterReply::from(reply).forgotten_early()),
+            false => reply,
+        })
+    }
+
+    /// Appends all that the reply after a read depends on. Returns `false` if it is only its own.
+    pub(super) fn write_read_key(self, kept: &KeptAnswers, key: &mut Vec<u8>) -> bool {
+        match self {
+            _ if !kept.order.is_empty() => false,
+            Self::HoldCart(it) => write_refusal_key(&it.cart, &kept.answers, key),
+            Self::FramedHold(it) => write_refusal_key(&it, &kept.answers, key),
+            Self::Settle(_) | Self::AnnouncePayment(_) => false,
         }
     }
 
@@ -158,6 +174,7 @@ impl DirectCommand<'_> {
     ) -> AdapterResult {
         match self {
             Self::HoldCart(it) => it.reply_after_read(client, kept).await,
+            Self::FramedHold(it) => it.to_input().reply_after_read(client, kept).await,
             Self::Settle(it) => it.send(client).await,
             Self::AnnouncePayment(it) => it.send(client).await,
         }
@@ -169,24 +186,33 @@ impl DirectCommand<'_> {
         answers: &[Answer],
         texts: AnswerTexts<'_>,
         refusals: &mut RefusalTexts,
-    ) -> Option<BatchReply> {
+    ) -> BatchReply {
+        let reply_to = |input: &HoldCartInput| input.reply_without_read(answers, texts);
+        // A refusal that names another cart is its user's own.
+        let is_own =
+            answers[0].status() == Some(Status::LimitReached) && !texts.get(0).id.is_empty();
         match self {
-            // A refusal that names another cart is its user's own.
-            Self::HoldCart(it) if names_unpaid_cart(answers, texts) => {
-                it.reply_without_read(answers, texts)
+            Self::HoldCart(it) if is_own => reply_to(it),
+            Self::HoldCart(it) => refusals
+                .reply_to(&it.cart, answers, || reply_to(it))
+                .unwrap_or_else(|| reply_to(it)),
+            Self::FramedHold(it) if is_own => reply_to(&it.to_input()),
+            Self::FramedHold(it) => {
+                let shown = it.for_refusal();
+                let shared = refusals.reply_to(&shown, answers, || reply_to(&shown.to_input()));
+                shared.unwrap_or_else(|| reply_to(&it.to_input()))
             }
-            Self::HoldCart(it) => {
-                refusals.reply_to(&it.cart, answers, || it.reply_without_read(answers, texts))
-            }
-            Self::Settle(_) => Some(SettleInput::reply_to(&answers[0], texts.get(0))),
-            Self::AnnouncePayment(_) => Some(BatchReply::Other(PayingInput::reply_to(&answers[0]))),
+            Self::Settle(_) => SettleInput::reply_to(&answers[0], texts.get(0)),
+            Self::AnnouncePayment(_) => BatchReply::Other(PayingInput::reply_to(&answers[0])),
         }
     }
 }
 
+/// Whether the reply to a hold names a waiting room, or a product on which another draws.
 #[inline]
-fn names_unpaid_cart(answers: &[Answer], texts: AnswerTexts<'_>) -> bool {
-    answers[0].status() == Some(Status::LimitReached) && !texts.get(0).id.is_empty()
+fn needs_names(answers: &[Answer]) -> bool {
+    answers[0].status() == Some(Status::BadTicket)
+        || answers.iter().any(|answer| answer.refusing_draw().is_some())
 }
 
 #[cfg(test)]

@@ -1,18 +1,18 @@
-//! A batch that a net thread cannot complete. An adapter thread completes it with the client.
+//! The commands of a batch that a net thread cannot complete. An adapter thread completes them with
+//! the client.
 
+use std::collections::HashMap;
 use std::future::ready;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::Either::{Left, Right};
 use futures_util::future::join_all;
 use sluice_access::accounts::Login;
 use sluice_client::Error;
-use sluice_client::passed_on::write_refusal_key;
-use sluice_protocol::Status;
 use sluice_protocol::report::{ReportStatus, StatusClass};
 
-use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open, PutOff};
+use super::batch::PortBatch;
+use super::direct::CommandProgress::{self, Answered, Forwarded, InDoubt, NeedsRead, Open, PutOff};
 use super::direct::KeptAnswers;
 use super::drops::with_message;
 use super::execute::execute_all;
@@ -22,17 +22,53 @@ use crate::context::AdapterContext;
 /// The time for a last attempt, if the first one has used nearly all of the deadline.
 const TIME_LEFT_MIN: Duration = Duration::from_millis(100);
 
-/// The commands of one connection.
+/// Commands of one connection.
 pub(crate) struct ForwardedBatch {
-    pub(crate) connection: u64,
-    pub(crate) login: Login,
-    pub(crate) commands: Vec<AdapterCommand>,
+    connection: u64,
+    login: Login,
+    commands: Vec<AdapterCommand>,
     /// One for each command, or none if the net thread has made no attempt.
-    pub(crate) progress: Vec<CommandProgress>,
-    pub(crate) started: Instant,
+    progress: Vec<CommandProgress>,
+    started: Instant,
 }
 
 impl ForwardedBatch {
+    /// Takes the commands that have no answer in `progress`, and notes their places there. Of the
+    /// holds whose refusals need the same read, it takes only the first. Without any progress, it
+    /// takes the whole batch.
+    pub(crate) fn new(
+        connection: u64,
+        (login, batch): (&Login, PortBatch<'_>),
+        progress: &mut [CommandProgress],
+        started: Instant,
+    ) -> Self {
+        let whole = 0..if progress.is_empty() { batch.len() } else { 0 };
+        let commands = whole.map(|index| batch.to_command(index)).collect();
+        let mut taken =
+            Self { connection, login: login.clone(), commands, progress: Vec::new(), started };
+        let mut reads = HashMap::new();
+        let mut key = Vec::new();
+        for (index, own) in
+            progress.iter_mut().enumerate().filter(|it| !matches!(it.1, Answered(_)))
+        {
+            let place = taken.commands.len();
+            key.clear();
+            if let NeedsRead(kept) = own
+                && batch.direct(index).write_read_key(kept, &mut key)
+            {
+                if let Some(first) = reads.get(&key) {
+                    *own = Forwarded(*first);
+                    continue;
+                }
+                reads.insert(key.clone(), place);
+                kept.is_shared = true;
+            }
+            taken.commands.push(batch.to_command(index));
+            taken.progress.push(std::mem::replace(own, Forwarded(place)));
+        }
+        taken
+    }
+
     /// Returns the connection, and a reply for each command.
     pub(crate) async fn complete(self, context: &AdapterContext) -> (u64, Vec<BatchReply>) {
         let connection = self.connection;
@@ -62,37 +98,17 @@ impl ForwardedBatch {
         let mut retried =
             execute_all(context, &client, self.login.account(), &unfinished).await.into_iter();
         let mut next_retried = || retried.next().expect("each command has a reply");
-        self.explain_tickets(context).await;
         let mut replies = Vec::new();
         for (command, progress) in self.commands.iter().zip(self.progress) {
             replies.push(match progress {
                 Open | PutOff => Left(ready(next_retried())),
                 InDoubt => Left(ready(after_doubt(next_retried()))),
                 Answered(reply) => Left(ready(reply)),
+                Forwarded(_) => unreachable!("a command is forwarded once"),
                 NeedsRead(kept) => Right(Box::pin(read_rest(context, command, kept))),
             });
         }
         join_all(replies).await
-    }
-
-    /// Answers the holds with a bad ticket. Those with the same refusal share its explanation.
-    async fn explain_tickets(&mut self, context: &AdapterContext) {
-        let mut known: Vec<(Vec<u8>, Arc<SharedRefusal>)> = Vec::new();
-        let mut key = Vec::new();
-        for (command, progress) in self.commands.iter().zip(&mut self.progress) {
-            key.clear();
-            if let (AdapterCommand::HoldCart(hold), NeedsRead(kept)) = (command, &progress)
-                && kept.answers[0].status() == Some(Status::BadTicket)
-                && write_refusal_key(&hold.cart, &kept.answers, &mut key)
-            {
-                let nth = known.iter().position(|(own, _)| *own == key).unwrap_or(known.len());
-                if nth == known.len() {
-                    let reply = read_rest(context, command, kept.clone()).await;
-                    known.push((key.clone(), SharedRefusal::new(reply.into())));
-                }
-                *progress = Answered(BatchReply::Refused(Arc::clone(&known[nth].1)));
-            }
-        }
     }
 }
 
@@ -124,7 +140,10 @@ async fn read_rest(
 ) -> BatchReply {
     let direct = command.direct().expect("only a direct command has answers");
     let (Ok(reply) | Err(reply)) = direct.reply_after_read(context.client(), &kept).await;
-    BatchReply::Other(with_message(context, command, reply).await)
+    match with_message(context, command, reply).await {
+        reply if kept.is_shared => BatchReply::Refused(SharedRefusal::new(reply)),
+        reply => BatchReply::Other(reply),
+    }
 }
 
 /// A reply that only says that its own attempts did nothing must not hide an earlier attempt.

@@ -4,7 +4,8 @@
 //!
 //! A new command is a row in `table`, and a struct for its input in the module of its subject.
 //!
-//! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
+//! - `batch`: the commands of one connection; `call_frame`, `frame_reader`: those in a shop's frame
+//! - `direct`: the commands whose items a net thread makes; `forwarded`: all others
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns; `reply_shapes`: the fields of its replies
 //! - `carts`, `reservations`, `checkout`, `replacements`, `customers`, `lookups`, `products`,
@@ -22,6 +23,8 @@
 
 mod arguments;
 mod available;
+mod batch;
+mod call_frame;
 mod carts;
 mod checkout;
 mod consumer_table;
@@ -35,6 +38,7 @@ mod drops;
 mod execute;
 mod explanation;
 mod forwarded;
+mod frame_reader;
 mod group_reader;
 mod groups;
 mod limit_lookup;
@@ -58,6 +62,8 @@ pub mod values;
 
 pub(crate) use self::arguments::{Argument, ArgumentError, check_names};
 pub(crate) use self::available::AvailableInput;
+pub(crate) use self::batch::PortBatch;
+pub(crate) use self::call_frame::{CALLS_MAX, CallFrame};
 pub(crate) use self::carts::{HIDDEN_HOLD_FIELDS, HoldCartInput};
 pub(crate) use self::declaration::{CommandSubject, ReplyDelivery, ReplyShape, SchemaSource};
 pub(crate) use self::direct::{AnswerTexts, CommandProgress, DirectCommand, DirectStage};

@@ -22,7 +22,7 @@ use super::values::{FlagValue, IdValue, InputValue, PaymentValue, ReferenceValue
 pub struct PayingInput {
     pub reference: ReferenceValue,
     /// Whether the payment takes days, as a bank transfer does.
-    slow: Option<FlagValue>,
+    pub(super) slow: Option<FlagValue>,
     #[schemars(skip)]
     pub(super) traceparent: TraceValue,
 }
@@ -32,7 +32,7 @@ pub struct PayingInput {
 pub struct SettleInput {
     pub reference: ReferenceValue,
     payment: PaymentValue,
-    keys: Option<KeysValue>,
+    pub(super) keys: Option<KeysValue>,
     /// Decides after `unknown`. Staff must have checked that no earlier answer has had an effect.
     anew: Option<FlagValue>,
     #[schemars(skip)]
@@ -63,6 +63,10 @@ pub struct PurchaseReturnInput {
 }
 
 impl PayingInput {
+    pub(super) fn new(reference: ReferenceValue) -> Self {
+        Self { reference, slow: None, traceparent: TraceValue(None) }
+    }
+
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
         let outcome = client.announce_payment(self.reference.get(), self.is_slow()).await?;
         Ok(for_buyer(outcome.report()).into())
@@ -87,6 +91,10 @@ impl PayingInput {
 }
 
 impl SettleInput {
+    pub(super) fn new(reference: ReferenceValue, payment: PaymentValue) -> Self {
+        Self { reference, payment, keys: None, anew: None, traceparent: TraceValue(None) }
+    }
+
     /// Reads `SLUICE.PAYMENT reference SETTLE payment` without serde. After `None`, the syntax in
     /// the table reads its options, or says what is wrong.
     pub(crate) fn from_words(words: &[&[u8]]) -> Option<Self> {
@@ -94,13 +102,7 @@ impl SettleInput {
         if !action.eq_ignore_ascii_case(b"SETTLE") {
             return None;
         }
-        Some(Self {
-            reference: ReferenceValue::from_word(reference)?,
-            payment: PaymentValue::from_word(payment)?,
-            keys: None,
-            anew: None,
-            traceparent: TraceValue(None),
-        })
+        Some(Self::new(ReferenceValue::from_word(reference)?, PaymentValue::from_word(payment)?))
     }
 
     /// Reads the elements of a short call after `"settle"`.
@@ -108,13 +110,8 @@ impl SettleInput {
         let [reference, payment, rest @ ..] = call else {
             return Err(ArgumentError::new("call", "must have a reference and a payment"));
         };
-        let mut input = Self {
-            reference: read_field("reference", reference)?,
-            payment: read_field("payment", payment)?,
-            keys: None,
-            anew: None,
-            traceparent: TraceValue(None),
-        };
+        let reference = read_field("reference", reference)?;
+        let mut input = Self::new(reference, read_field("payment", payment)?);
         for (name, value) in read_options(rest, &["keys", "traceparent"])? {
             match *name {
                 "keys" => input.keys = read_field(name, value)?,

@@ -5,8 +5,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use sluice_client::Cart;
-use sluice_client::passed_on::write_refusal_key;
+use sluice_client::passed_on::{HoldSource, write_refusal_key};
 use sluice_protocol::Answer;
 
 use super::reply::{AdapterReply, BatchReply};
@@ -30,6 +29,9 @@ pub(crate) struct RefusalTexts {
     key_bytes: usize,
     /// Kept only to reuse its memory.
     key: Vec<u8>,
+    /// Long runs of holds get the same refusal, and so need no hash.
+    last_key: Vec<u8>,
+    last: Option<Arc<SharedRefusal>>,
 }
 
 impl SharedRefusal {
@@ -40,21 +42,26 @@ impl SharedRefusal {
 
 impl RefusalTexts {
     /// Returns the reply of `build`, which it calls only for answers that it has not formatted yet.
+    /// `None` if the answers are no refusal that other carts can get.
     #[inline]
     pub(super) fn reply_to(
         &mut self,
-        cart: &Cart,
+        hold: &impl HoldSource,
         answers: &[Answer],
-        build: impl FnOnce() -> Option<BatchReply>,
+        build: impl FnOnce() -> BatchReply,
     ) -> Option<BatchReply> {
         self.key.clear();
-        if !write_refusal_key(cart, answers, &mut self.key) {
-            return build();
+        if !write_refusal_key(hold, answers, &mut self.key) {
+            return None;
         }
-        Some(BatchReply::Refused(match self.by_key.get(&self.key[..]) {
-            Some(known) => Arc::clone(known),
-            None => self.insert(build()?.into()),
-        }))
+        if self.key != self.last_key {
+            self.last = Some(match self.by_key.get(&self.key[..]) {
+                Some(known) => Arc::clone(known),
+                None => self.insert(build().into()),
+            });
+            std::mem::swap(&mut self.key, &mut self.last_key);
+        }
+        self.last.clone().map(BatchReply::Refused)
     }
 
     fn insert(&mut self, reply: AdapterReply) -> Arc<SharedRefusal> {

@@ -3,8 +3,7 @@
 //! Each request with holds has a random number. If the package has no answer, it lists this number
 //! in its next request for the same cart. The port gives these attempts up before anything else.
 //!
-//! A copy whose sender never comes back is stopped by the tag of its cart. A short call of a caller
-//! that knows tags begins with that of a new cart.
+//! A copy whose sender never comes back is stopped by the tag of its cart.
 
 use futures_util::future::try_join_all;
 use hyper::HeaderMap;
@@ -33,28 +32,20 @@ pub(super) fn attempt_in(headers: &HeaderMap) -> Result<Option<u64>, ArgumentErr
     Ok(numbers_in(headers, ATTEMPT_HEADER, 1)?.pop())
 }
 
-#[inline]
-pub(super) fn stamp_hold(
-    command: &mut AdapterCommand,
-    caller: HttpCaller,
-    attempt: Option<u64>,
-    is_short: bool,
-) {
-    let AdapterCommand::HoldCart(hold) = command else { return };
-    if is_short && caller == HttpCaller::KnowsTags {
-        hold.cart.set_tag(0);
-    }
-    if let Some(attempt) = attempt {
+pub(super) fn stamp_hold(command: &mut AdapterCommand, caller: HttpCaller, attempt: Option<u64>) {
+    if let (AdapterCommand::HoldCart(hold), Some(attempt)) = (command, attempt) {
         hold.cart.set_attempt(stored_number(caller, attempt));
     }
 }
 
 /// Beside a tag, only 32 bits are left for an attempt. A hold that meets the number of another's
 /// attempt is only sent again.
-#[inline]
+pub(super) fn folded(attempt: u64) -> u32 {
+    ((attempt ^ attempt >> u32::BITS) as u32).max(1)
+}
+
 fn stored_number(caller: HttpCaller, attempt: u64) -> u64 {
-    let folded = ((attempt ^ attempt >> u32::BITS) as u32).max(1);
-    if caller == HttpCaller::KnowsTags { folded.into() } else { attempt }
+    if caller == HttpCaller::KnowsTags { folded(attempt).into() } else { attempt }
 }
 
 /// After an error, the request must not run.
@@ -62,6 +53,7 @@ pub(super) async fn give_up_listed(
     context: &AdapterContext,
     login: &Login,
     headers: &HeaderMap,
+    caller: HttpCaller,
 ) -> Result<(), HttpProblem> {
     let attempts = numbers_in(headers, GIVEN_UP_HEADER, GIVEN_UP_MAX)?;
     // The holds of such an account are refused themselves.
@@ -69,7 +61,6 @@ pub(super) async fn give_up_listed(
         return Ok(());
     }
     let client = context.client();
-    let caller = HttpCaller::of(headers);
     let calls = attempts.into_iter().map(|it| client.give_up_attempt(stored_number(caller, it)));
     try_join_all(calls).await.map(drop).map_err(|error| {
         let detail = format!("an earlier attempt could not be given up: {error}");

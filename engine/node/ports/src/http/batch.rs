@@ -24,15 +24,13 @@ use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::problem::{HttpProblem, frequent_conflict, problem_of};
 use super::request::parse_body;
 use super::routes::{HttpRoute, ROUTES, TRACE_HEADER};
-use super::short_calls::{ShortAnswers, parse_short_call, read_plain_hold, read_short_call};
+use super::short_calls::{ShortAnswers, parse_short_call, read_short_call};
 use crate::command::{
-    AdapterCommand, AdapterReply, Argument, ArgumentError, BatchReply, CommandSubject, check_names,
+    AdapterCommand, AdapterReply, Argument, ArgumentError, BatchReply, CALLS_MAX, CommandSubject,
+    check_names,
 };
 
 pub(super) const BATCH_PATH: &str = "/v1/batch";
-
-/// The most calls in a batch. A net thread parses them without a pause.
-pub(super) const CALLS_MAX: usize = 256;
 
 /// Few calls are shorter.
 const USUAL_CALL_BYTES: usize = 64;
@@ -150,12 +148,6 @@ impl CallBatch {
 
     /// Returns the text after the call. `None` unless the text starts with a value of JSON.
     fn add_first_call<'a>(&mut self, text: &'a str) -> Option<&'a str> {
-        if let Some((command, rest)) = read_plain_hold(text) {
-            self.commands.push(command);
-            self.short_indexes.push(Some(self.call_count));
-            self.call_count += 1;
-            return Some(rest);
-        }
         let (command, is_short, rest) = match first_value::<Argument<'_>>(text) {
             Some((Argument::List(call), rest)) => {
                 (read_short_call(&call).map_err(HttpProblem::from), true, rest)
@@ -178,9 +170,7 @@ impl CallBatch {
     }
 
     pub(super) fn sent_by(mut self, caller: HttpCaller, attempt: Option<u64>) -> Self {
-        for (command, short_index) in self.commands.iter_mut().zip(&self.short_indexes) {
-            stamp_hold(command, caller, attempt, short_index.is_some());
-        }
+        self.commands.iter_mut().for_each(|command| stamp_hold(command, caller, attempt));
         Self { caller, ..self }
     }
 

@@ -18,7 +18,7 @@ const PACKAGE_AGENTS: [&str; 3] = ["sluice-python/", "sluice-node/", "sluice-jav
 pub(super) enum HttpCaller {
     /// A package of version 0.1.3 or older.
     OlderPackage,
-    /// It repeats a short call with the tag of its cart.
+    /// It repeats a hold with the tag of its cart.
     KnowsTags,
     Other,
 }

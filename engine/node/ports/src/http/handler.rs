@@ -23,10 +23,11 @@ use super::leader_hint::{LEADER_HEADER, leader_hint};
 use super::openapi::{OPENAPI, OPENAPI_PATH};
 use super::problem::{CACHEABLE, HttpProblem, JSON, problem_of, response};
 use super::request::{body_text, find_route, parse_request};
+use super::shop_frame::{SHOP_FRAME, answer_frame, is_frame_type, read_frame};
 use super::{event_stream, lookup_csv};
 use crate::command::{
-    AdapterCommand, AdapterReply, DROP_FILE_BODY_BYTES_MAX, DROP_FILE_PATH, ReplyDelivery,
-    authorize_again, execute, execute_batch,
+    AdapterCommand, AdapterReply, DROP_FILE_BODY_BYTES_MAX, DROP_FILE_PATH, PortBatch,
+    ReplyDelivery, authorize_again, execute, execute_batch,
 };
 use crate::context::AdapterContext;
 
@@ -96,7 +97,7 @@ async fn try_respond(
         return event_stream::open(context, login, input).await;
     }
     if matches!(command, AdapterCommand::HoldCart(_)) {
-        give_up_listed(&context, &login, &head.headers).await?;
+        give_up_listed(&context, &login, &head.headers, HttpCaller::of(&head.headers)).await?;
     }
     let mut reply = run(context, login, &command).await;
     HttpCaller::of(&head.headers).adapt_reply(&mut reply);
@@ -125,14 +126,23 @@ async fn respond_to_batch(
         return Err(HttpProblem::wrong_method(&["POST"]));
     }
     let login = log_in(context, head)?;
-    require_json(is_json)?;
+    let is_frame = is_frame_type(head.headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes));
+    require_json(is_json || is_frame)?;
     if head.uri.query().is_some_and(|query| !query.is_empty()) {
         return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, "this path takes no query"));
     }
     let attempt = attempt_in(&head.headers)?;
+    if is_frame {
+        let frame = read_frame(body, attempt)?;
+        give_up_listed(context, &login, &head.headers, HttpCaller::KnowsTags).await?;
+        let command = |index| PortBatch::Frame(&frame).to_command(index);
+        let commands: Vec<_> = (0..frame.len()).map(command).collect();
+        let replies = execute_batch(context, &login, &commands).await;
+        return Ok(response(SHOP_FRAME, answer_frame(frame, &mut replies.into_iter())?));
+    }
     let caller = HttpCaller::of(&head.headers);
     let mut batch = CallBatch::parse(&body_text(body)?)?.sent_by(caller, attempt);
-    give_up_listed(context, &login, &head.headers).await?;
+    give_up_listed(context, &login, &head.headers, caller).await?;
     while !batch.group().is_empty() {
         let replies = execute_batch(context, &login, batch.group()).await;
         batch.complete_group(&mut replies.into_iter());

@@ -14,6 +14,7 @@ use super::attempts::{ATTEMPT_HEADER, GIVEN_UP_HEADER, read_attempt, stamp_hold}
 use super::batch::BATCH_PATH;
 use super::caller::HttpCaller;
 use super::routes::{HttpRoute, ROUTES, TRACE_HEADER, path_field};
+use super::shop_frame::is_frame_type;
 use super::text_forms::{PATH_PARAMETER, SEGMENT_IN_QUERY, read_segment};
 use crate::command::{AdapterCommand, Argument};
 
@@ -46,6 +47,8 @@ pub(super) enum HotContent<'a> {
     Command(AdapterCommand, HttpCaller),
     /// The body of a batch. It is worth parsing only if the request is allowed.
     Batch(&'a str, HttpCaller, Option<u64>),
+    /// The same for a shop's frame.
+    Frame(&'a [u8], Option<u64>),
 }
 
 /// Why the bytes do not start with a hot request.
@@ -60,7 +63,7 @@ pub(super) enum HotMiss {
 pub fn parse_hot(bytes: &[u8]) -> Option<(AdapterCommand, usize)> {
     match parse(bytes).ok()? {
         HotRequest { content: HotContent::Command(command, _), len, .. } => Some((command, len)),
-        HotRequest { content: HotContent::Batch(..), .. } => None,
+        _ => None,
     }
 }
 
@@ -104,9 +107,10 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
     let content = match route {
         Some((route, in_path)) => {
             let mut command = read_command(route, in_path, trace, body).ok_or(Unusual)?;
-            stamp_hold(&mut command, caller, attempt, false);
+            stamp_hold(&mut command, caller, attempt);
             HotContent::Command(command, caller)
         }
+        None if is_frame_type(content_type) => HotContent::Frame(body, attempt),
         None => HotContent::Batch(str::from_utf8(body).map_err(|_| Unusual)?, caller, attempt),
     };
     let web = WebRequest { method, host, origin, content_type };

@@ -6,6 +6,7 @@
 //! - `handler`: answers one request; `event_stream`: the body with server-sent events
 //! - `openapi`: generates `/openapi.json` from the routes
 //! - `batch`: many calls in one request; `short_calls`: those that are arrays
+//! - `shop_frame`: the binary batch of a `Shop`
 //! - `frequent_replies`: the replies that need no report
 //! - `request`: converts a request to its command
 //! - `leader_hint`: the header that says which node leads
@@ -35,6 +36,7 @@ mod request;
 mod routes;
 mod schema;
 mod session;
+mod shop_frame;
 mod short_calls;
 mod text_forms;
 mod timed_stream;
@@ -48,6 +50,7 @@ pub use self::hot_request::parse_hot;
 pub use self::problem::HttpProblem;
 pub use self::request::parse_connection;
 pub(crate) use self::session::HttpSession;
+pub(crate) use self::shop_frame::{answer_frame, read_frame};
 
 /// The response to a connection beyond the maximum.
 pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\

@@ -6,13 +6,14 @@ use schemars::JsonSchema;
 use serde_json::{Value as Json, json};
 use sluice_protocol::report::{Report, ReportStatus};
 
-use super::batch::{BATCH_PATH, CALL_FIELD, CALLS_MAX, is_batched};
+use super::batch::{BATCH_PATH, CALL_FIELD, is_batched};
 use super::lookup_csv::{CSV, EARLY_HEADER, HORIZON_HEADER, NEXT_HEADER};
 use super::problem::{CACHEABLE, EVENT_STREAM, JSON, PROBLEM_JSON};
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, path_field};
 use super::schema::{open_list, parameter, request_object, response_object};
+use super::shop_frame::SHOP_FRAME;
 use super::text_forms::ID_HEADER_PATTERN;
-use crate::command::{RESERVATION, ReplyDelivery, ReplyShape};
+use crate::command::{CALLS_MAX, RESERVATION, ReplyDelivery, ReplyShape};
 
 /// The path of the document.
 pub(super) const OPENAPI_PATH: &str = "/openapi.json";
@@ -138,6 +139,7 @@ fn batch_operation(report: &Json) -> Json {
     let mut operation = json!({
         "operationId": "batch",
         "summary": "Make many calls in one request",
+        "description": format!("The body can also be a shop's frame, of the type {SHOP_FRAME}."),
         "tags": ["batch"],
         "parameters": [],
         "requestBody": { "required": true, "content": { JSON: { "schema": request } } },

@@ -82,7 +82,7 @@ pub(super) fn parse_request(
     }
     let mut command =
         (route.command.parse)(&(&Json::Object(fields)).into()).map_err(name_header)?;
-    stamp_hold(&mut command, HttpCaller::of(&head.headers), attempt_in(&head.headers)?, false);
+    stamp_hold(&mut command, HttpCaller::of(&head.headers), attempt_in(&head.headers)?);
     Ok(command)
 }
 

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bytes::Buf;
 use hyper::StatusCode;
 use sluice_access::accounts::Login;
+use sluice_access::web_guard::WebGuardError;
 
 use super::batch::CallBatch;
 use super::caller::HttpCaller;
@@ -16,8 +17,9 @@ use super::handler::bearer_token;
 use super::hot_request::{self, HotContent, HotMiss};
 use super::leader_hint::{LEADER_HEADER, leader_hint};
 use super::problem::{HttpProblem, JSON, PROBLEM_JSON, frequent_conflict, problem_of};
+use super::shop_frame::{SHOP_FRAME, answer_frame, read_frame};
 use super::tunnel::HyperTunnel;
-use crate::command::{AdapterCommand, AdapterReply, BatchReply};
+use crate::command::{AdapterCommand, AdapterReply, BatchReply, CallFrame, PortBatch};
 use crate::link::PortLink;
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
@@ -30,6 +32,7 @@ thread_local! {
 enum HotWork {
     Command([AdapterCommand; 1], HttpCaller),
     Batch(CallBatch),
+    Frame(CallFrame),
 }
 
 pub(crate) struct HttpSession<'a> {
@@ -61,7 +64,10 @@ impl<'a> HttpSession<'a> {
     fn accept_hot(&mut self, bytes: &[u8]) -> Result<usize, HotMiss> {
         let request = hot_request::parse(bytes)?;
         let access = &self.link.node.access;
-        access.web_guard.check(&request.web).map_err(|_| HotMiss::Unusual)?;
+        match (access.web_guard.check(&request.web), &request.content) {
+            (Ok(()), _) | (Err(WebGuardError::NotJson), HotContent::Frame(..)) => {}
+            _ => return Err(HotMiss::Unusual),
+        }
         let token = bearer_token(request.authorization).ok_or(HotMiss::Unusual)?;
         let login = access.accounts.log_in(token).map_err(|_| HotMiss::Unusual)?;
         let work = match request.content {
@@ -70,6 +76,10 @@ impl<'a> HttpSession<'a> {
                 Ok(batch) if !batch.group().is_empty() => {
                     HotWork::Batch(batch.sent_by(caller, attempt))
                 }
+                Ok(_) | Err(_) => return Err(HotMiss::Unusual),
+            },
+            HotContent::Frame(body, attempt) => match read_frame(body, attempt) {
+                Ok(frame) if frame.len() > 0 => HotWork::Frame(frame),
                 Ok(_) | Err(_) => return Err(HotMiss::Unusual),
             },
         };
@@ -86,14 +96,24 @@ impl<'a> HttpSession<'a> {
         self.respond(problem.status, problem.retry_after_s(), &problem.into_body())
     }
 
+    fn respond(&mut self, status: StatusCode, retry_after_s: Option<u32>, body: &str) -> bool {
+        let media_type = if status == StatusCode::OK { JSON } else { PROBLEM_JSON };
+        self.respond_with(status, retry_after_s, media_type, body.as_bytes())
+    }
+
     /// Writes the same headers as hyper does, in the same order. Returns whether the connection
     /// stays open.
-    fn respond(&mut self, status: StatusCode, retry_after_s: Option<u32>, body: &str) -> bool {
+    fn respond_with(
+        &mut self,
+        status: StatusCode,
+        retry_after_s: Option<u32>,
+        media_type: &str,
+        body: &[u8],
+    ) -> bool {
         let is_last = self.link.node.drain.is_last_response(self.is_late);
         let mut write = |parts: &[&str]| {
             parts.iter().for_each(|part| self.output.extend_from_slice(part.as_bytes()));
         };
-        let media_type = if status == StatusCode::OK { JSON } else { PROBLEM_JSON };
         write(&["HTTP/1.1 ", status.as_str(), " ", status.canonical_reason().unwrap_or_default()]);
         write(&["\r\ncontent-type: ", media_type, "\r\ncache-control: no-store"]);
         if let Some(seconds) = retry_after_s {
@@ -111,8 +131,9 @@ impl<'a> HttpSession<'a> {
             if date.0 != now.as_secs() {
                 *date = (now.as_secs(), httpdate::fmt_http_date(UNIX_EPOCH + now));
             }
-            write(&["\r\ndate: ", &date.1, "\r\n\r\n", body]);
+            write(&["\r\ndate: ", &date.1, "\r\n\r\n"]);
         });
+        self.output.extend_from_slice(body);
         !is_last
     }
 }
@@ -153,16 +174,23 @@ impl PortSession for HttpSession<'_> {
         if input.bytes.is_empty() && !self.has_later_group() { NextRequest } else { Step }
     }
 
-    fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
+    fn batch(&self) -> Option<(&Login, PortBatch<'_>)> {
         self.request.as_ref().map(|(login, work)| match work {
-            HotWork::Command(command, _) => (login, &command[..]),
-            HotWork::Batch(batch) => (login, batch.group()),
+            HotWork::Command(command, _) => (login, PortBatch::Commands(command)),
+            HotWork::Batch(batch) => (login, PortBatch::Commands(batch.group())),
+            HotWork::Frame(frame) => (login, PortBatch::Frame(frame)),
         })
     }
 
     fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {
         let (command, caller) = match self.request.take().expect("a reply has a request") {
             (_, HotWork::Command([command], caller)) => (command, caller),
+            (_, HotWork::Frame(frame)) => {
+                return match answer_frame(frame, replies) {
+                    Ok(body) => self.respond_with(StatusCode::OK, None, SHOP_FRAME, &body),
+                    Err(problem) => self.refuse(problem),
+                };
+            }
             (login, HotWork::Batch(mut batch)) => {
                 batch.complete_group(replies);
                 if batch.group().is_empty() {

@@ -16,44 +16,6 @@ use crate::command::{
     SOLD_MESSAGE, SettleInput, SharedRefusal,
 };
 
-/// Reads the call that a rush consists of, `["hold","cart","user",["product",1]]`, also with a
-/// ticket, and returns the text after it. After `None`, the general way reads the call, or says
-/// what is wrong.
-#[inline]
-pub(super) fn read_plain_hold(text: &str) -> Option<(AdapterCommand, &str)> {
-    let (cart, rest) = plain_text(text.strip_prefix(r#"["hold",""#)?)?;
-    let (user, rest) = plain_text(rest.strip_prefix(r#"",""#)?)?;
-    let (product, rest) = plain_text(rest.strip_prefix(r#"",[""#)?)?;
-    let [b'"', b',', digit @ b'1'..=b'9', b']', ..] = *rest.as_bytes() else { return None };
-    let (ticket, rest) = match rest[4..].strip_prefix(']') {
-        Some(rest) => (None, rest),
-        None => {
-            let (ticket, rest) = plain_text(rest[4..].strip_prefix(r#",{"ticket":""#)?)?;
-            (Some(ticket), rest.strip_prefix(r#""}]"#)?)
-        }
-    };
-    let hold = HoldCartInput::of_one_item([cart, user, product], (digit - b'0').into(), ticket)?;
-    Some((AdapterCommand::HoldCart(hold), rest))
-}
-
-/// Splits a text before its first quote, backslash or control character. It looks at eight bytes at
-/// once (S. Anderson: Bit Twiddling Hacks, "Determine if a word has a byte less than n").
-#[inline]
-fn plain_text(text: &str) -> Option<(&str, &str)> {
-    const ONES: u64 = u64::MAX / 0xff;
-    let below = |word: u64, byte: u64| word.wrapping_sub(ONES * byte) & !word & ONES << 7;
-    let (words, rest) = text.as_bytes().as_chunks::<8>();
-    for (nth, word) in words.iter().enumerate() {
-        let word = u64::from_le_bytes(*word);
-        let has = |byte: u8| below(word ^ (ONES * u64::from(byte)), 1);
-        if let marks @ 1.. = below(word, b' '.into()) | has(b'"') | has(b'\\') {
-            return text.split_at_checked(8 * nth + marks.trailing_zeros() as usize / 8);
-        }
-    }
-    let len = rest.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))?;
-    text.split_at_checked(8 * words.len() + len)
-}
-
 pub(super) fn read_short_call(call: &[Argument<'_>]) -> Result<AdapterCommand, ArgumentError> {
     match call {
         [Argument::Text("hold"), rest @ ..] => {
@@ -144,32 +106,4 @@ fn write_held(cart: &HeldCart, body: &mut String) {
         body.extend([",", digits.format(turn_ends_ms)]);
     }
     body.push(']');
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_plain_hold_and_its_mutations_have_the_command_of_the_general_way() {
-        let long = format!(r#"["hold","{}","{1}",["{1}",9]]"#, "c".repeat(122), "é".repeat(64));
-        let calls =
-            [r#"["hold","cart-1","ada@example.com",["SNK-42",1]]"#, r#"["hold","1","7",["9",2]]"#];
-        let with = |ticket| format!(r#"["hold","c","u",["p",1],{{"ticket":"{ticket}"}}]"#);
-        let others = [long, with("A".repeat(150)), with(format!("air={}", "A".repeat(150)))];
-        for call in calls.into_iter().chain(others.iter().map(String::as_str)) {
-            assert!(read_plain_hold(call).is_some_and(|(_, rest)| rest.is_empty()), "{call}");
-            for (at, old) in call.char_indices() {
-                for new in
-                    ["", "0", "00", " ", "\"", "\\", "\\n", "\0", "\x1f", "\x7f", "]", ",", "é"]
-                {
-                    let changed = [&call[..at], new, &call[at + old.len_utf8()..]].concat();
-                    if let Some((command, rest)) = read_plain_hold(&changed) {
-                        let read = &changed[..changed.len() - rest.len()];
-                        assert_eq!(parse_short_call(read).ok(), Some(command), "{changed}");
-                    }
-                }
-            }
-        }
-    }
 }

@@ -7,15 +7,11 @@
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
-use sluice_protocol::Answer;
 
-use super::frames::{PortFrontend, SharedFrames};
+use super::frames::{AnsweredFrame, ItemOwner, SharedFrames};
 use super::tls_records::TlsRecords;
-use crate::command::{
-    AdapterCommand, AnswerTexts, BatchReply, CommandProgress, ForwardedBatch, RefusalTexts,
-};
+use crate::command::{AnswerTexts, BatchReply, CommandProgress, ForwardedBatch, RefusalTexts};
 use crate::link::{AdapterPort, ConnectionSlot, PortLink};
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
@@ -79,7 +75,7 @@ pub(super) struct PortConnection<'a> {
     written: usize,
     /// When the current batch started. `None` if there is none.
     batch_started: Option<Instant>,
-    /// The commands of a batch that is at the frontend, and how many lack their answer.
+    /// The commands of a batch whose items are in frames, and how many lack their answer.
     progress: Vec<CommandProgress>,
     unanswered: usize,
     /// The shares of this connection in the fields of the context with these names.
@@ -145,7 +141,7 @@ impl<'a> PortConnection<'a> {
     }
 
     /// Lets the session make one step, and passes its new batch on.
-    pub(super) fn step(&mut self, context: &mut PortContext, frontend: Option<&dyn PortFrontend>) {
+    pub(super) fn step(&mut self, context: &mut PortContext) {
         if !self.may_step(context) || self.need == SessionNeed::NextRequest {
             return self.encrypt();
         }
@@ -165,21 +161,26 @@ impl<'a> PortConnection<'a> {
         let since = self.logged_out_since.unwrap_or(now);
         self.logged_out_since = self.session.needs_login().then_some(since);
         self.encrypt();
-        self.start_batch(context, frontend);
+        self.start_batch(context);
     }
 
-    /// Takes the frontend's answers to the items of the command with this index.
+    /// Takes the answers to some of its commands. They begin at the item `first` of their frame.
     pub(super) fn answer(
         &mut self,
-        index: usize,
-        answers: &[Answer],
-        texts: AnswerTexts<'_>,
+        owners: &[ItemOwner],
+        (answered, mut first): (&AnsweredFrame<'_>, usize),
         context: &mut PortContext,
     ) {
-        let (_, commands) = self.session.batch().expect("a batch waits for all its answers");
-        let command = commands[index].direct().expect("only a direct command has items");
-        self.progress[index] = command.progress_after(answers, texts, &mut context.refusals);
-        self.unanswered -= 1;
+        let (_, batch) = self.session.batch().expect("a batch waits for all its answers");
+        for owner in owners {
+            let answers = &answered.answers[first..][..owner.item_count];
+            let texts = AnswerTexts { of_frame: answered.texts, first };
+            let command = batch.direct(owner.command);
+            self.progress[owner.command] =
+                command.progress_after(answers, texts, &mut context.refusals);
+            first += owner.item_count;
+        }
+        self.unanswered -= owners.len();
         if self.unanswered > 0 {
             return;
         }
@@ -194,13 +195,25 @@ impl<'a> PortConnection<'a> {
             }
         }
         let mut progress = std::mem::take(&mut self.progress);
-        context.direct_replies += progress.len() as u64;
+        context.direct_replies += if answered.is_own { progress.len() as u64 } else { 0 };
         self.complete(&mut progress.drain(..).filter_map(CommandProgress::into_reply), context.now);
         self.progress = progress;
     }
 
-    /// Takes the replies to the whole batch.
-    pub(super) fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>, now: Instant) {
+    /// Takes the replies to the commands that an adapter thread has had.
+    pub(super) fn complete_forwarded(&mut self, replies: Vec<BatchReply>, now: Instant) {
+        if self.progress.is_empty() {
+            return self.complete(&mut replies.into_iter(), now);
+        }
+        let all = std::mem::take(&mut self.progress).into_iter();
+        let mut all = all.filter_map(|progress| match progress {
+            CommandProgress::Forwarded(index) => Some(replies[index].clone()),
+            other => other.into_reply(),
+        });
+        self.complete(&mut all, now);
+    }
+
+    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>, now: Instant) {
         if !self.session.complete(replies) {
             self.need = SessionNeed::Close;
         }
@@ -333,17 +346,15 @@ impl<'a> PortConnection<'a> {
         unread < UNREAD_BYTES_MIN || unread < free && self.session.may_buffer_replies()
     }
 
-    fn start_batch(&mut self, context: &mut PortContext, frontend: Option<&dyn PortFrontend>) {
-        let Some((login, commands)) = self.session.batch() else { return };
+    fn start_batch(&mut self, context: &mut PortContext) {
+        let Some((login, batch)) = self.session.batch() else { return };
         self.batch_started = Some(context.now);
-        context.requests[self.port as usize] += commands.len() as u64;
-        if may_go_direct(login, commands, &context.frames, frontend) {
-            self.progress.resize_with(commands.len(), || CommandProgress::Open);
-            for (index, command) in commands.iter().filter_map(AdapterCommand::direct).enumerate() {
-                if context.frames.add(self.id, index, command) {
-                    self.unanswered += 1;
-                }
-            }
+        context.requests[self.port as usize] += batch.len() as u64;
+        if batch.is_direct() && login.account().check(Permission::Buy).is_ok() {
+            self.progress.resize_with(batch.len(), || CommandProgress::Open);
+            let is_added =
+                |index: &usize| context.frames.add(self.id, *index, batch.direct(*index));
+            self.unanswered = (0..batch.len()).filter(is_added).count();
         }
         if self.unanswered == 0 {
             self.forward(context);
@@ -351,14 +362,10 @@ impl<'a> PortConnection<'a> {
     }
 
     fn forward(&mut self, context: &mut PortContext) {
-        let (login, commands) = self.session.batch().expect("the connection has a batch");
-        context.forwarded[context.link.worker_of(self.id)].push(ForwardedBatch {
-            connection: self.id,
-            login: login.clone(),
-            commands: commands.to_vec(),
-            progress: std::mem::take(&mut self.progress),
-            started: self.batch_started.expect("the batch has started"),
-        });
+        let batch = self.session.batch().expect("the connection has a batch");
+        let started = self.batch_started.expect("the batch has started");
+        let forwarded = ForwardedBatch::new(self.id, batch, &mut self.progress, started);
+        context.forwarded[context.link.worker_of(self.id)].push(forwarded);
     }
 
     fn append(&mut self, bytes: &[u8]) {
@@ -383,21 +390,4 @@ impl<'a> PortConnection<'a> {
             None => &self.session.outgoing()[self.written..],
         }
     }
-}
-
-/// Whether the frontend may get a batch. It gets all its commands, or none.
-#[inline]
-fn may_go_direct(
-    login: &Login,
-    commands: &[AdapterCommand],
-    frames: &SharedFrames,
-    frontend: Option<&dyn PortFrontend>,
-) -> bool {
-    let Some(frontend) = frontend else { return false };
-    let mut item_count = frames.item_count;
-    for command in commands {
-        let Some(direct) = command.direct() else { return false };
-        item_count += direct.item_count();
-    }
-    login.account().check(Permission::Buy).is_ok() && frontend.has_capacity(item_count)
 }

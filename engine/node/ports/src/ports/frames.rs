@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 
+use sluice_protocol::Answer;
 use sluice_protocol::cart::TicketCartItem;
 use sluice_protocol::limits::{ITEMS_MAX, NAME_MAX, REQUEST_BODY_MAX};
 use sluice_protocol::operation::{Operation, RequestItems};
@@ -36,12 +37,18 @@ pub(super) struct ItemOwner {
     pub(super) item_count: usize,
 }
 
+/// The answers to all items of a frame.
+pub(super) struct AnsweredFrame<'a> {
+    pub(super) answers: &'a [Answer],
+    pub(super) texts: &'a TextList,
+    /// Whether they come from the frontend of this thread.
+    pub(super) is_own: bool,
+}
+
 /// The frames of one net thread.
 #[derive(Default)]
 pub(super) struct SharedFrames {
     open: Vec<SharedFrame>,
-    /// The items in `open`.
-    pub(super) item_count: usize,
     submitted: HashMap<u64, SharedFrame>,
     last_number: u64,
     /// An answered frame, which is kept to reuse its memory.
@@ -77,14 +84,14 @@ impl SharedFrames {
         chosen.is_some()
     }
 
-    pub(super) fn submit(&mut self, frontend: &mut dyn PortFrontend, budget_ms: u32) {
+    /// Passes each new frame to `send`, with the number that its answers must have.
+    pub(super) fn submit(&mut self, mut send: impl FnMut(u64, RequestItems<'_>, TextList)) {
         self.open.sort_by_key(|frame| frame.stage);
-        self.item_count = 0;
         for mut frame in self.open.drain(..) {
             self.last_number += 1;
             let items = RequestItems::parse(frame.operation, &frame.bytes);
             let items = items.expect("the bytes are items of this operation");
-            frontend.submit(self.last_number, items, std::mem::take(&mut frame.texts), budget_ms);
+            send(self.last_number, items, frame.texts.take_exact());
             self.submitted.insert(self.last_number, frame);
         }
     }
@@ -103,16 +110,14 @@ impl SharedFrames {
             Some(_) | None => self.start(operation, stage),
         };
         self.open[index].owners.push(owner);
-        self.item_count += owner.item_count;
         index
     }
 
     fn start(&mut self, operation: Operation, stage: DirectStage) -> usize {
-        let (mut bytes, mut owners) =
-            self.spare.take().map(|spare| (spare.bytes, spare.owners)).unwrap_or_default();
+        let spare = self.spare.take().map(|spare| (spare.bytes, spare.texts, spare.owners));
+        let (mut bytes, texts, mut owners) = spare.unwrap_or_default();
         bytes.clear();
         owners.clear();
-        let texts = TextList::new();
         self.open.push(SharedFrame { operation, stage, bytes, texts, item_count: 0, owners });
         self.open.len() - 1
     }
@@ -139,22 +144,6 @@ mod tests {
     use super::*;
     use crate::command::HoldCartInput;
 
-    /// The number, the items and the encoded length of each frame.
-    #[derive(Default)]
-    struct RecordingFrontend(Vec<(u64, usize, usize)>);
-
-    impl PortFrontend for RecordingFrontend {
-        fn has_capacity(&self, _: usize) -> bool {
-            true
-        }
-
-        fn submit(&mut self, number: u64, items: RequestItems<'_>, texts: TextList, _: u32) {
-            let mut body = items.bytes().to_vec();
-            texts.encode(items.len(), &mut body);
-            self.0.push((number, items.len(), body.len()));
-        }
-    }
-
     /// Submits one cart of each connection. Returns the connections in each frame.
     fn frames_of(carts: &[String]) -> Vec<Vec<u64>> {
         let mut frames = SharedFrames::default();
@@ -163,15 +152,19 @@ mod tests {
             let cart = HoldCartInput::from_words(&words).unwrap();
             assert!(frames.add(connection, 0, DirectCommand::HoldCart(&cart)));
         }
-        let mut frontend = RecordingFrontend::default();
-        frames.submit(&mut frontend, 1000);
+        let mut sent = Vec::new();
+        frames.submit(|number, items, texts| {
+            let mut body = items.bytes().to_vec();
+            texts.encode(items.len(), &mut body);
+            sent.push((number, items.len(), body.len()));
+        });
         let connections_of = |(number, items, bytes)| {
             let owners = frames.take_answered(number).owners;
             assert_eq!(owners.iter().map(|owner| owner.item_count).sum::<usize>(), items);
             assert!(items <= ITEMS_MAX && bytes <= REQUEST_BODY_MAX, "{items} in {bytes} bytes");
             owners.iter().map(|owner| owner.connection).collect()
         };
-        frontend.0.into_iter().map(connections_of).collect()
+        sent.into_iter().map(connections_of).collect()
     }
 
     fn cart(product: &str, items: usize) -> String {

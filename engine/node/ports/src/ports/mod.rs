@@ -1,16 +1,18 @@
 //! The Redis connections and the HTTP connections of one net thread, as a state machine without
 //! sockets.
 //!
-//! On the leader, the holds, settles and payment notices of one turn go to the thread's own
-//! frontend, in one frame for each kind. All other batches of the turn go to the adapter threads.
-//! So do those for which the frontend has no capacity: the client then waits in the fair queue for
-//! them.
+//! The holds, settles and payment notices of one turn become one frame for each kind. The leader
+//! passes it to the thread's own frontend. Any other node passes it on whole, through an adapter
+//! thread. So does the leader if its frontend has no capacity: the frame then waits in the fair
+//! queue. All other batches of the turn go to the adapter threads as commands.
 //!
 //! - `connection`: one connection; `tls_records`: its encryption
 //! - `frames`: the frames that connections share
+//! - `probe`: the way of a shop's frame without a connection
 
 mod connection;
 mod frames;
+mod probe;
 mod tls_records;
 
 use std::collections::{BTreeSet, HashMap};
@@ -23,9 +25,10 @@ use sluice_protocol::text::TextList;
 
 use self::connection::{PortConnection, PortContext};
 pub use self::frames::PortFrontend;
-use self::frames::SharedFrames;
+use self::frames::{AnsweredFrame, SharedFrames};
+pub use self::probe::FrameProbe;
 pub use self::tls_records::TlsRecords;
-use crate::command::{AnswerTexts, RefusalTexts};
+use crate::command::RefusalTexts;
 use crate::http::HttpSession;
 use crate::link::{AdapterPort, ConnectionSlot, PortLink, PortMessage, PortSocket};
 use crate::redis::session::RedisSession;
@@ -158,8 +161,12 @@ impl<'a> PortLoop<'a> {
                 }
                 PortMessage::Replies(batches) => {
                     for (id, replies) in batches {
-                        self.change(id, |it, _| it.complete(&mut replies.into_iter(), now));
+                        self.change(id, |it, _| it.complete_forwarded(replies, now));
                     }
+                }
+                PortMessage::Answered(number, answers, texts) => {
+                    let frame = AnsweredFrame { answers: &answers, texts: &texts, is_own: false };
+                    self.take_answers(number, &frame);
                 }
                 PortMessage::Ready(id) => {
                     self.change(id, |connection, _| connection.wake());
@@ -172,9 +179,9 @@ impl<'a> PortLoop<'a> {
         }
     }
 
-    /// Parses the received requests, and submits their frames. Without a frontend, all batches are
-    /// forwarded.
-    pub fn advance(&mut self, frontend: Option<&mut dyn PortFrontend>) {
+    /// Parses the received requests, and submits their frames. Without a frontend, all frames are
+    /// passed on.
+    pub fn advance(&mut self, mut frontend: Option<&mut dyn PortFrontend>) {
         self.new_bytes = 0;
         while let Some(&(time, id)) = self.timers.first()
             && time <= self.context.now
@@ -185,35 +192,26 @@ impl<'a> PortLoop<'a> {
         }
         for id in &self.changed {
             let entry = self.connections.get_mut(id).expect("a changed connection exists");
-            entry.connection.step(&mut self.context, frontend.as_deref());
+            entry.connection.step(&mut self.context);
         }
-        if let Some(frontend) = frontend {
-            let budget_ms = self.context.link.node.limits.deadline.as_millis() as u32;
-            self.context.frames.submit(frontend, budget_ms);
-        }
+        let link = self.context.link;
+        let budget_ms = link.node.limits.deadline.as_millis() as u32;
+        // The frames of one turn keep their order on one adapter thread.
+        let mut first_passed = None;
+        self.context.frames.submit(|number, items, texts| {
+            match frontend.as_mut().filter(|it| it.has_capacity(items.len())) {
+                Some(frontend) => frontend.submit(number, items, texts, budget_ms),
+                None => link.pass_on(*first_passed.get_or_insert(number), number, items, texts),
+            }
+        });
     }
 
     /// Takes the answers to the frame with this number, and their texts.
     ///
     /// # Panics
     /// If no such frame waits, or if it has another number of items.
-    pub fn answered(&mut self, number: u64, mut answers: &[Answer], texts: &TextList) {
-        let frame = self.context.frames.take_answered(number);
-        assert_eq!(frame.item_count, answers.len(), "each item has one answer");
-        for batch in frame.owners.chunk_by(|first, second| first.connection == second.connection) {
-            let item_count = batch.iter().map(|owner| owner.item_count).sum();
-            let mut first = frame.item_count - answers.len();
-            let mut of_batch = answers.split_off(..item_count).expect("the lengths are equal");
-            self.change(batch[0].connection, |connection, context| {
-                for owner in batch {
-                    let own = of_batch.split_off(..owner.item_count).expect("the sum is equal");
-                    let texts = AnswerTexts { of_frame: texts, first };
-                    connection.answer(owner.command, own, texts, context);
-                    first += owner.item_count;
-                }
-            });
-        }
-        self.context.frames.spare = Some(frame);
+    pub fn answered(&mut self, number: u64, answers: &[Answer], texts: &TextList) {
+        self.take_answers(number, &AnsweredFrame { answers, texts, is_own: true });
     }
 
     /// Sends the other batches of this turn to the adapter threads, in one message for each.
@@ -290,6 +288,18 @@ impl<'a> PortLoop<'a> {
             return Some(self.context.now);
         }
         self.timers.first().map(|(time, _)| *time)
+    }
+
+    fn take_answers(&mut self, number: u64, answered: &AnsweredFrame<'_>) {
+        let frame = self.context.frames.take_answered(number);
+        assert_eq!(frame.item_count, answered.answers.len(), "each item has one answer");
+        let mut first = 0;
+        for owners in frame.owners.chunk_by(|first, second| first.connection == second.connection) {
+            let id = owners[0].connection;
+            self.change(id, |it, context| it.answer(owners, (answered, first), context));
+            first += owners.iter().map(|owner| owner.item_count).sum::<usize>();
+        }
+        self.context.frames.spare = Some(frame);
     }
 
     /// Passes an input to a connection. Returns `None` if the connection has ended.

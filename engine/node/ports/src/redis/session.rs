@@ -31,7 +31,7 @@ use super::replies::ReplyForm;
 use super::sentinel::SentinelConnection;
 use super::streams::{StreamQueue, StreamRequest};
 use super::{stock_keys, syntax};
-use crate::command::{AdapterCommand, AdapterReply, BatchReply, CommandSubject};
+use crate::command::{AdapterCommand, AdapterReply, BatchReply, CommandSubject, PortBatch};
 use crate::context::{AdapterMetrics, AdapterNode};
 use crate::link::PortLink;
 use crate::session::{PortSession, SessionInput, SessionNeed};
@@ -403,8 +403,8 @@ impl PortSession for RedisSession<'_> {
         }
     }
 
-    fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
-        self.batch()
+    fn batch(&self) -> Option<(&Login, PortBatch<'_>)> {
+        self.batch().map(|(login, commands)| (login, PortBatch::Commands(commands)))
     }
 
     fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {

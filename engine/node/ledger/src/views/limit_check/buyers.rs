@@ -176,8 +176,8 @@ impl LimitCheck<'_> {
         bans.find(|ban| !self.may_follow_lost_sale(ban.since.time_ms)).map(|ban| ban.terms.reason)
     }
 
-    /// The lost cluster may have sold a hold before its buyer was banned. So a ban that staff repeat
-    /// in the pause ends holds only when the payments are decided.
+    /// The lost cluster may have sold a hold before its buyer was banned. So a ban that staff
+    /// repeat in the pause ends holds only when the payments are decided.
     fn may_follow_lost_sale(&self, banned_ms: u64) -> bool {
         self.log.is_paused()
             && self.log.rules().decides_claims

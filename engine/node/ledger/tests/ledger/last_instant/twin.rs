@@ -144,6 +144,7 @@ fn finish_recovery(shop: &mut Shop, purchases: &[Purchase], rows: &[Payment]) ->
 
 #[test]
 fn no_unit_ships_twice_wherever_the_log_ends() {
+    #[allow(clippy::disallowed_methods, reason = "the test reads the environment, not the crate")]
     let more = std::env::var("SLUICE_TEST_SEEDS").map_or(0, |it| it.parse().unwrap());
     let mut seen = BTreeSet::new();
     for seed in [0, 1, 2, 20, 25, 74, 92].into_iter().chain(93..93 + more) {

@@ -15,8 +15,7 @@ final class Attempt {
     final boolean isFirst;
     final int node;
     final CompletableFuture<Result> result = new CompletableFuture<>();
-    /** The form in a batch. Its caller writes it, so that a carrier has less to do. */
-    String call = "";
+    final int length;
     private Stage stage = Stage.QUEUED;
     private volatile boolean isGivenUp;
 
@@ -25,6 +24,7 @@ final class Attempt {
         this.terms = terms;
         this.isFirst = isFirst;
         this.node = node;
+        length = request.length();
     }
 
     boolean isDone() {

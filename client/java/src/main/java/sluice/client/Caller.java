@@ -39,10 +39,10 @@ final class Caller {
         }
     }
 
-    /** Sets what ends the step that the call is about to make. It may run twice. */
+    /** Sets what ends the step that the call is about to make, or null. It may run twice. */
     void onStop(Runnable action) {
         onStop = action;
-        if (isStopped()) {
+        if (action != null && isStopped()) {
             action.run();
         }
     }

@@ -124,9 +124,16 @@ public final class Client extends Calls implements AutoCloseable {
     <T> CompletableFuture<T> callAsync(Route route, Fields fields, Function<Reply, T> result) {
         var caller = Caller.inBackground();
         var end = observe(route);
-        CompletableFuture<Reply> call;
+        var future = new CompletableFuture<T>();
         try {
-            call = start(route, fields, caller);
+            start(route, fields, caller, (reply, error) -> {
+                caller.onStop(null);
+                end.accept(reply, error);
+                if (!future.isDone()) {
+                    cluster.laneOf(route).callBack(() -> complete(future, reply, error, result));
+                }
+                running.decrementAndGet();
+            });
         } catch (SluiceException error) {
             end.accept(null, error);
             return CompletableFuture.failedFuture(error);
@@ -134,26 +141,8 @@ public final class Client extends Calls implements AutoCloseable {
             end.accept(null, error);
             throw error;
         }
-        var future = new CompletableFuture<T>();
         // This also covers `orTimeout`.
-        future.whenComplete((value, error) -> {
-            if (!call.isDone()) {
-                caller.stop();
-            }
-        });
-        call.whenComplete((reply, failure) -> {
-            var error = Outcomes.causeOf(failure);
-            end.accept(reply, error);
-            if (!future.isDone()) {
-                var lane = cluster.laneOf(route);
-                lane.startWaking();
-                Threads.CALLBACKS.execute(() -> {
-                    lane.endWaking();
-                    complete(future, reply, error, result);
-                });
-            }
-            running.decrementAndGet();
-        });
+        future.whenComplete((value, error) -> caller.stop());
         return future;
     }
 
@@ -172,10 +161,10 @@ public final class Client extends Calls implements AutoCloseable {
         return all;
     }
 
-    private CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {
+    private void start(Route route, Fields fields, Caller caller, BiConsumer<Reply, Throwable> onEnd) {
         enter();
         try {
-            return outcomes.start(route, fields, caller);
+            outcomes.start(route, fields, caller, onEnd);
         } catch (RuntimeException error) {
             running.decrementAndGet();
             throw error;

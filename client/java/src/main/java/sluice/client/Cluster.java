@@ -18,6 +18,7 @@ final class Cluster {
 
     final Ids ids = new Ids();
     final IdOrder idOrder = new IdOrder();
+    final IdOrder cartOrder = new IdOrder();
     final ClientOptions options;
     final Nodes nodes;
     volatile boolean isClosed;
@@ -29,7 +30,7 @@ final class Cluster {
         for (var kind : Route.Kind.values()) {
             lanes.put(kind, new Lane(nodes, kind));
         }
-        lanes.get(Route.Kind.TAKE).pairWith(lanes.get(Route.Kind.SETTLE));
+        lanes.get(Route.Kind.HOLD).pairWith(lanes.get(Route.Kind.PAY));
     }
 
     Lane laneOf(Route route) {

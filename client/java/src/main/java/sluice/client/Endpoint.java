@@ -1,5 +1,7 @@
 package sluice.client;
 
+import static java.util.stream.Collectors.joining;
+
 import java.io.IOException;
 import java.math.BigDecimal;
 import java.net.InetAddress;
@@ -18,6 +20,7 @@ import javax.net.ssl.SSLException;
 
 /** The HTTP port of one node: its connections, the bytes that carry calls to it, and their results. */
 final class Endpoint {
+    private static final String SHOP_FRAME = "application/vnd.sluice.shop";
     /** For this time after a proxy has refused a batch, each call gets its own request. */
     private static final long SINGLES_MS = 60_000;
     /** How long a connect may take, if another address is left. */
@@ -98,24 +101,24 @@ final class Endpoint {
         }
     }
 
+    /** With the lane of a batch, a load balancer can spare settles from its rate limit. */
     byte[] encode(List<Attempt> attempts) {
         var request = attempts.get(0).request;
-        String ofAttempt = GivenUp.headers(attempts);
-        if (attempts.size() > 1) {
-            // With the lane, a load balancer can spare settles from its rate limit.
-            String lane = "Sluice-Lane: " + request.route().kind().name().toLowerCase(Locale.ROOT) + "\r\n";
-            var body = new StringBuilder(160 * attempts.size()).append("{\"calls\":[");
-            attempts.forEach(attempt -> body.append(attempt.call).append(','));
-            body.setLength(body.length() - 1);
-            return encode("POST", "/v1/batch", lane + ofAttempt, body.append("]}").toString());
+        if (request.shopCall() != null) {
+            String lane = request.shopCall().isHold() ? "take\r\n" + GivenUp.headers(attempts) : "settle\r\n";
+            return encode("POST", "/v1/batch", "Sluice-Lane: " + lane, SHOP_FRAME, FrameWriter.write(attempts));
         }
-        return encodeAlone(request.alone(), ofAttempt);
+        if (attempts.size() > 1) {
+            String lane = "Sluice-Lane: " + request.route().kind().name().toLowerCase(Locale.ROOT) + "\r\n";
+            var calls = attempts.stream().map(attempt -> attempt.request.asCall());
+            return encode("POST", "/v1/batch", lane, calls.collect(joining(",", "{\"calls\":[", "]}")));
+        }
+        return encodeAlone(request);
     }
 
-    private byte[] encodeAlone(Request request, String ofAttempt) {
+    private byte[] encodeAlone(Request request) {
         String method = request.route().method();
-        String key =
-            request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : ofAttempt;
+        String key = request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : "";
         String headers = request.trace().isEmpty() ? key : key + "traceparent: " + request.trace() + "\r\n";
         String body = request.body().isEmpty() ? "{}" : "{" + request.body().substring(1) + "}";
         boolean hasBody = !method.equals("GET") && !method.equals("DELETE");
@@ -125,7 +128,11 @@ final class Endpoint {
     /** Returns one result for each attempt. */
     List<Result> decode(ResponseReader.Response response, List<Attempt> attempts) {
         int code = response.code();
-        var document = parse(response.body());
+        boolean isFrame = attempts.get(0).request.shopCall() != null;
+        if (isFrame && code == 200) {
+            return FrameReader.read(response, attempts);
+        }
+        var document = parse(response.text());
         if (attempts.size() == 1) {
             return List.of(Reply.of(response, code, document, attempts.get(0).request));
         }
@@ -135,15 +142,13 @@ final class Endpoint {
             boolean isComplete = answers.size() == attempts.size();
             for (var attempt : attempts) {
                 Object answer = isComplete ? answers.get(results.size()) : null;
-                var call = attempt.request.shortCall();
-                var result = call == null ? null : call.resultOf(answer, results);
-                results.add(result != null ? result : resultOf(response, Json.asObject(answer), attempt));
+                results.add(Reply.ofAnswer(response, Json.asObject(answer), attempt.request));
             }
             return results;
         }
         Object problem = document.get("status") instanceof BigDecimal ? document.get("code") : null;
         boolean refusesCalls = "unauthenticated".equals(problem) || "forbidden".equals(problem);
-        if (code < 400 || code == 429 || code >= 500 || refusesCalls) {
+        if (isFrame || code < 400 || code == 429 || code >= 500 || refusesCalls) {
             for (var attempt : attempts) {
                 results.add(Reply.of(response, code, new LinkedHashMap<>(document), attempt.request));
             }
@@ -155,21 +160,18 @@ final class Endpoint {
     }
 
     private byte[] encode(String method, String path, String headers, String body) {
-        byte[] content = body.getBytes(StandardCharsets.UTF_8);
-        String framing = body.isEmpty() ? ""
-            : "Content-Type: application/json\r\nContent-Length: " + content.length + "\r\n";
+        return encode(method, path, headers, "application/json", body.getBytes(StandardCharsets.UTF_8));
+    }
+
+    private byte[] encode(String method, String path, String headers, String type, byte[] content) {
+        String framing = content.length == 0 ? ""
+            : "Content-Type: " + type + "\r\nContent-Length: " + content.length + "\r\n";
         byte[] start = (method + " " + uri.getRawPath() + path + head + headers + framing + "\r\n")
             .getBytes(StandardCharsets.UTF_8);
         byte[] whole = new byte[start.length + content.length];
         System.arraycopy(start, 0, whole, 0, start.length);
         System.arraycopy(content, 0, whole, start.length, content.length);
         return whole;
-    }
-
-    private static Result resultOf(ResponseReader.Response batch, Map<String, Object> answer, Attempt to) {
-        // The `status` of a problem is its HTTP status.
-        int code = answer.get("status") instanceof BigDecimal number ? number.intValue() : 200;
-        return Reply.of(batch, code, answer, to.request);
     }
 
     private static Map<String, Object> parse(String body) {

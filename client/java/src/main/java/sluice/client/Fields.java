@@ -1,6 +1,5 @@
 package sluice.client;
 
-import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -13,7 +12,7 @@ final class Fields {
     long timeoutMs;
     String traceparent;
     /** If it is not null, it has the arguments, and the values are its options. */
-    ShortCall shortCall;
+    ShopCall shopCall;
 
     static String checked(String name, String text) {
         // UTF-8 would replace it by a question mark, and so give two users one name.
@@ -39,15 +38,11 @@ final class Fields {
     }
 
     Fields put(String name, List<Item> items) {
-        return put(name, items, List.of());
-    }
-
-    Fields put(String name, List<Item> items, Collection<?> deals) {
         var objects = new Object[Objects.requireNonNull(items, name).size()];
         int index = 0;
         for (var item : items) {
             var object = new Fields().put("product", item.product()).put("quantity", item.quantity());
-            objects[index++] = (deals.contains(item.product()) ? object.put("deal", true) : object).values;
+            objects[index++] = object.values;
         }
         values.put(name, List.of(objects));
         return this;

@@ -53,7 +53,9 @@ final class Flight {
             results = Collections.nCopies(ended.size(), failure);
         }
         beforeFinish.run();
-        finish(ended, results);
+        var attempted = ended;
+        var found = results;
+        Callbacks.after(() -> finish(attempted, found));
     }
 
     private List<Result> exchange(List<Attempt> sent) throws IOException {

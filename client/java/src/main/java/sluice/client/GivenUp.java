@@ -26,27 +26,22 @@ final class GivenUp {
     private volatile String attempt;
     private volatile List<String> earlier = List.of();
 
-    /** Call this when the attempts leave together. */
-    static String headers(List<Attempt> attempts) {
-        String number = null;
+    /** Call this when the holds leave together. */
+    static String headers(List<Attempt> holds) {
+        String number = HexFormat.of().toHexDigits(ThreadLocalRandom.current().nextLong());
         var listed = new LinkedHashSet<String>();
-        for (var sent : attempts) {
-            var call = sent.request.shortCall();
-            if (call != null && call.isHold()) {
-                if (number == null) {
-                    number = HexFormat.of().toHexDigits(ThreadLocalRandom.current().nextLong());
-                }
-                listed.addAll(call.givenUp().depart(call.first(), number));
-            }
+        for (var hold : holds) {
+            var call = hold.request.shopCall();
+            call.givenUp().depart(call.subject(), number).forEach(listed::add);
         }
-        String header = number == null ? "" : "Sluice-Attempt: " + number + "\r\n";
+        String header = "Sluice-Attempt: " + number + "\r\n";
         return listed.isEmpty() ? header : header + "Sluice-Given-Up: " + String.join(",", listed) + "\r\n";
     }
 
     static void noteFailure(Request request, boolean wasSent) {
-        var call = request.shortCall();
+        var call = request.shopCall();
         if (call != null && call.isHold()) {
-            call.givenUp().fail(call.first(), wasSent);
+            call.givenUp().fail(call.subject(), wasSent);
         }
     }
 

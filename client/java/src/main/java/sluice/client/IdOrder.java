@@ -9,44 +9,44 @@ import java.util.concurrent.CompletableFuture;
 
 /** Lets the calls for one id run one after the other. */
 final class IdOrder {
-    /** A call in the queues of its ids. Only a return has two. */
+    /** A call in the queues of its ids. Only a return has two. An empty id has no queue. */
     final class Place {
-        private final List<String> keys = new ArrayList<>(2);
-        private final CompletableFuture<Boolean> turn = new CompletableFuture<>();
+        /** Null if the call need not wait. Gives false if it is stopped or has no time left. */
+        CompletableFuture<Boolean> turn;
+        private String first;
+        private String second;
         /** The queues in which it is not the first. */
         private int behind;
 
-        /** Gives false if the call is stopped or has no time left. */
-        CompletableFuture<Boolean> turn() {
-            return turn;
-        }
-
         /** A second call does nothing. */
         void leave() {
+            if (first.isEmpty() && second.isEmpty()) {
+                return;
+            }
             synchronized (IdOrder.this) {
-                for (String key : keys) {
-                    var queue = queues.get(key);
-                    boolean wasFirst = queue.get(0) == this;
-                    queue.remove(this);
-                    if (queue.isEmpty()) {
-                        queues.remove(key);
-                    } else if (wasFirst) {
-                        queue.get(0).advance();
-                    }
-                }
-                keys.clear();
+                leave(first);
+                leave(second);
+                first = "";
+                second = "";
             }
         }
 
-        private void join(String id) {
-            // A UUID is the same id with and without its hyphens.
-            boolean mayBeUuid = id.length() == 32 || id.length() == 36;
-            String key = mayBeUuid ? id.replace("-", "").toLowerCase(Locale.ROOT) : id;
-            if (!key.isEmpty() && !keys.contains(key)) {
-                var queue = queues.computeIfAbsent(key, absent -> new ArrayList<>(1));
-                behind += queue.isEmpty() ? 0 : 1;
-                queue.add(this);
-                keys.add(key);
+        private void join(String key) {
+            if (!key.isEmpty() && later.putIfAbsent(key, NOBODY) != null) {
+                later.replace(key, NOBODY, new ArrayList<>());
+                later.get(key).add(this);
+                behind++;
+            }
+        }
+
+        private void leave(String key) {
+            var waiting = key.isEmpty() ? null : later.remove(key);
+            if (waiting == null || waiting.isEmpty()) {
+                return;
+            }
+            later.put(key, waiting);
+            if (!waiting.remove(this)) {
+                waiting.removeFirst().advance();
             }
         }
 
@@ -58,23 +58,34 @@ final class IdOrder {
         }
     }
 
-    /** For each id, the running call and the later ones. */
-    private final Map<String, List<Place>> queues = new HashMap<>();
+    private static final List<Place> NOBODY = List.of();
 
-    /** An empty id has no queue. */
+    /** For each id with a running call, the later calls. */
+    private final Map<String, List<Place>> later = new HashMap<>();
+
     Place enter(String id, String order, Terms terms) {
         var place = new Place();
+        place.first = keyOf(id);
+        place.second = keyOf(order).equals(place.first) ? "" : keyOf(order);
+        if (place.first.isEmpty() && place.second.isEmpty()) {
+            return place;
+        }
         synchronized (this) {
-            place.join(id);
-            place.join(order);
+            place.join(place.first);
+            place.join(place.second);
             if (place.behind == 0) {
-                place.turn.complete(true);
                 return place;
             }
+            place.turn = new CompletableFuture<>();
         }
         var timer = Threads.at(terms.deadline(), () -> place.turn.complete(false));
         place.turn.thenRun(() -> timer.cancel(false));
         terms.caller().onStop(() -> place.turn.complete(false));
         return place;
+    }
+
+    /** A UUID is the same id with and without its hyphens. */
+    private static String keyOf(String id) {
+        return id.length() == 32 || id.length() == 36 ? id.replace("-", "").toLowerCase(Locale.ROOT) : id;
     }
 }

@@ -50,7 +50,7 @@ final class Lane {
     /** The lane that shares this count, or this one. */
     private Lane partner = this;
     private final Nodes nodes;
-    private final boolean isBatched;
+    private final Route.Kind kind;
     /** These also have attempts whose callers have left. */
     private final Deque<Attempt> firstAttempts = new ArrayDeque<>();
     private final Deque<Attempt> laterAttempts = new ArrayDeque<>();
@@ -65,7 +65,7 @@ final class Lane {
 
     Lane(Nodes nodes, Route.Kind kind) {
         this.nodes = nodes;
-        isBatched = kind.isBatched();
+        this.kind = kind;
     }
 
     /** Call it before either lane is in use. */
@@ -77,9 +77,6 @@ final class Lane {
 
     /** Blocks only if the caller of the attempt is this thread, and would wait for it anyway. */
     void send(Attempt attempt) {
-        if (isBatched) {
-            attempt.call = attempt.request.asCall();
-        }
         Flight own = null;
         boolean needsCarrier = false;
         synchronized (this) {
@@ -98,6 +95,15 @@ final class Lane {
         if (needsCarrier) {
             startCarrier();
         }
+    }
+
+    /** Runs a callback of the shop, which counts as waking until it begins. */
+    void callBack(Runnable callback) {
+        startWaking();
+        Callbacks.start(() -> {
+            endWaking();
+            callback.run();
+        });
     }
 
     /** Pair each call with one of {@link #endWaking}. */
@@ -227,7 +233,7 @@ final class Lane {
         for (int length = 0; waiting() > 0 && attempts.size() < callsMax; ) {
             var queue = laterAttempts.isEmpty() ? firstAttempts : laterAttempts;
             var attempt = queue.getFirst();
-            if (!attempts.isEmpty() && length + attempt.call.length() > BATCH_LENGTH_MAX) {
+            if (!attempts.isEmpty() && length + attempt.length > BATCH_LENGTH_MAX) {
                 break;
             }
             queue.removeFirst();
@@ -235,7 +241,7 @@ final class Lane {
             if (attempt.isFirst && leftMs < TIME_LEFT_MIN * attempt.terms.timeoutMs()) {
                 late.add(attempt);
             } else if (attempt.enter(Attempt.Stage.CONNECTING)) {
-                length += attempt.call.length();
+                length += attempt.length;
                 attempts.add(attempt);
             }
         }
@@ -262,7 +268,7 @@ final class Lane {
     }
 
     private boolean makesBatches() {
-        return isBatched && nodes.endpoints.get(nodes.preferred.get()).takesBatches();
+        return kind.isFramed() || kind.isBatched() && nodes.endpoints.get(nodes.preferred.get()).takesBatches();
     }
 
     private boolean hasRoom() {

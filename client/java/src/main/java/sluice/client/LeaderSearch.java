@@ -42,7 +42,7 @@ final class LeaderSearch {
 
     /** With other calls, a follower relieves the leader. Their account may not be allowed to probe. */
     private static boolean isOfCheckout(Route route) {
-        return route.kind() == Route.Kind.TAKE
+        return route.kind().isFramed() || route.kind() == Route.Kind.TAKE
             || route.kind() == Route.Kind.SETTLE && !route.path().contains("{group}");
     }
 }

@@ -6,6 +6,7 @@ import java.util.EnumSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.function.BiConsumer;
 import sluice.client.SluiceException.OutcomeUnknown;
 import sluice.client.SluiceException.Rejected;
 import sluice.client.SluiceException.Unavailable;
@@ -17,10 +18,52 @@ record Outcomes(Cluster cluster) {
         EnumSet.of(Status.UNAUTHENTICATED, Status.FORBIDDEN, Status.FULL);
     private static final Set<Status> BAD = EnumSet.of(Status.INVALID, Status.TOO_OLD, Status.MAYBE_FORGOTTEN);
 
+    /** A call that is admitted. */
+    private record Call(
+            Outcomes outcomes, Request request, Terms terms, boolean isOwnId, IdOrder.Place place,
+            BiConsumer<Reply, Throwable> onEnd) {
+        void afterTurn(boolean hasTurn) {
+            if (hasTurn) {
+                attempt();
+            } else {
+                end(null, new Unavailable("an earlier call for this id has not ended", request.id()));
+            }
+        }
+
+        void attempt() {
+            // A read sees the earlier calls, but a change must not wait for it.
+            if (request.route().isRead()) {
+                place.leave();
+            }
+            outcomes.cluster.attempt(request, terms, true).thenAccept(this::receive);
+        }
+
+        private void receive(Result first) {
+            if (first instanceof Reply reply && isOutcome(reply.status()) && !reply.refusesTag(request)) {
+                end(reply, null);
+            } else {
+                outcomes.finish(request, terms, first, isOwnId).whenComplete(this::end);
+            }
+        }
+
+        private void end(Reply reply, Throwable error) {
+            outcomes.cluster.laneOf(request.route()).calls.decrementAndGet();
+            place.leave();
+            onEnd.accept(reply, causeOf(error));
+        }
+    }
+
     /** Makes a call, and waits for it. */
     Reply call(Route route, Fields fields) {
         var caller = Caller.thisThread();
-        var call = start(route, fields, caller);
+        var call = new CompletableFuture<Reply>();
+        start(route, fields, caller, (reply, error) -> {
+            if (error == null) {
+                call.complete(reply);
+            } else {
+                call.completeExceptionally(error);
+            }
+        });
         if (call.isDone()) {
             return caller.await(call);
         }
@@ -33,8 +76,11 @@ record Outcomes(Cluster cluster) {
         }
     }
 
-    /** Admits a call, lets it wait for the earlier calls for its id, and makes it. */
-    CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {
+    /**
+     * Admits a call, lets it wait for the earlier calls for its id, and makes it. Unless this
+     * throws, {@code onEnd} gets its reply or its error.
+     */
+    void start(Route route, Fields fields, Caller caller, BiConsumer<Reply, Throwable> onEnd) {
         var options = cluster.options;
         String trace = Tracing.checked(fields.traceparent == null ? options.trace.get() : fields.traceparent);
         var given = Request.of(route, fields, trace);
@@ -48,29 +94,20 @@ record Outcomes(Cluster cluster) {
         }
         long timeoutMs = fields.timeoutMs == 0 ? options.timeoutMs : fields.timeoutMs;
         var terms = Terms.fromNow(timeoutMs, request.waitMs(), caller);
+        String cart = cartOf(fields);
         // Nobody else knows an id of the client yet.
-        var place = cluster.idOrder.enter(given.id(), subjectOf(fields), terms);
-        var first = place.turn().thenCompose(hasTurn -> {
-            if (!hasTurn) {
-                throw new Unavailable("an earlier call for this id has not ended", request.id());
-            }
-            // A read sees the earlier calls, but a change must not wait for it.
-            if (route.isRead()) {
-                place.leave();
-            }
-            return cluster.attempt(request, terms, true);
-        });
-        var finished = first.thenCompose(result -> finish(request, terms, result, isOwnId));
-        return finished.whenComplete((reply, error) -> {
-            calls.decrementAndGet();
-            place.leave();
-        });
+        var place = cart != null ? cluster.cartOrder.enter(cart, "", terms)
+            : cluster.idOrder.enter(given.id(), (String) fields.values.getOrDefault("order", ""), terms);
+        var call = new Call(this, request, terms, isOwnId, place, onEnd);
+        if (place.turn == null) {
+            call.attempt();
+        } else {
+            place.turn.thenAccept(call::afterTurn);
+        }
     }
 
+    /** Goes on after a first attempt that has no outcome. */
     private CompletableFuture<Reply> finish(Request request, Terms terms, Result first, boolean isOwnId) {
-        if (first instanceof Reply reply && isOutcome(reply.status()) && !reply.refusesTag(request)) {
-            return completedFuture(reply);
-        }
         return retry(request, terms, first).thenCompose(reply -> {
             boolean hasWrongTime =
                 reply.status() == Status.TOO_OLD || "id_time_ms".equals(reply.answer().field());
@@ -82,8 +119,7 @@ record Outcomes(Cluster cluster) {
             var newTerms = Terms.fromNow(terms.timeoutMs(), 0, terms.caller());
             return cluster.attempt(again, newTerms, false).thenCompose(it -> retry(again, newTerms, it));
         }).thenApply(reply -> {
-            boolean isRefusal =
-                reply.status() == Status.FULL && request.shortCall() != null && request.shortCall().isHold();
+            boolean isRefusal = reply.status() == Status.FULL && request.route() == ShopCall.HOLD;
             if (!isOutcome(reply.status()) && reply.status() != Status.UNKNOWN && !isRefusal) {
                 throw new Rejected(reply.answer());
             }
@@ -99,11 +135,9 @@ record Outcomes(Cluster cluster) {
         return error instanceof CompletionException ? error.getCause() : error;
     }
 
-    /** The cart or the order for whose earlier calls a call waits, beside those for its id. */
-    private static String subjectOf(Fields fields) {
-        var call = fields.shortCall;
-        Object cart = call != null && call.isHold() ? call.first() : fields.values.get("cart");
-        return cart == null ? (String) fields.values.getOrDefault("order", "") : cart + "#";
+    private static String cartOf(Fields fields) {
+        var call = fields.shopCall;
+        return call != null && call.isHold() ? call.subject() : (String) fields.values.get("cart");
     }
 
     private static boolean isOutcome(Status status) {

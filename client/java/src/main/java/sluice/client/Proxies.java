@@ -22,7 +22,7 @@ final class Proxies {
     /** For a response that is not from Sluice. */
     static Failure failureOf(ResponseReader.Response response) {
         int code = response.code();
-        var title = TITLE.matcher(response.body());
+        var title = TITLE.matcher(response.text());
         String status = "HTTP " + code + (title.find() ? " (" + title.group(1) + ")" : "");
         if (code >= 300 && code < 500 && !TEMPORARY.contains(code)) {
             return Failure.refusal("a proxy has refused the request with " + status, true);

@@ -14,21 +14,22 @@ import java.util.regex.Pattern;
  * @param inPath the fields of the path as members of a JSON object, each with a comma before it
  * @param body the other fields in the same form
  * @param waitMs how long the server may wait for events, which adds to the timeouts
- * @param shortCall if it is not null, only {@link #alone} has a path and a body
- * @param tag the state of the cart that a short hold without a revision expects, or null
+ * @param shopCall if it is not null, the request has no path and no body
+ * @param tag the state of the cart that a hold expects, or null for a new cart
  */
 record Request(
         Route route, String path, Map<String, String> fragile,
-        String id, String inPath, String body, String trace, long waitMs, ShortCall shortCall, String tag) {
+        String id, String inPath, String body, String trace, long waitMs, ShopCall shopCall, String tag) {
     private static final long DAY_MS = 86_400_000;
+    /** What a call in a batch has besides its fields. */
+    private static final int CALL_BYTES = 48;
     /** Many proxies decode and normalise a path. That changes none of these texts. */
     private static final Pattern SAFE_SEGMENT = Pattern.compile("(?!\\.\\.?$)[\\w.:@-]+");
 
     /** Puts each field into the path, the query, the id or the body. */
     static Request of(Route route, Fields fields, String trace) {
-        if (fields.shortCall != null) {
-            String tag = fields.shortCall.needsTag() ? ShortCall.NEW_CART : null;
-            return new Request(route, "", Map.of(), "", "", "", trace, 0, fields.shortCall, tag);
+        if (fields.shopCall != null) {
+            return new Request(route, "", Map.of(), "", "", "", trace, 0, fields.shopCall, null);
         }
         String path = route.path();
         var fragile = new TreeMap<String, String>();
@@ -65,16 +66,11 @@ record Request(
     }
 
     Request withId(String newId) {
-        return new Request(route, path, fragile, newId, inPath, body, trace, waitMs, shortCall, tag);
+        return new Request(route, path, fragile, newId, inPath, body, trace, waitMs, shopCall, tag);
     }
 
     Request withTag(String newTag) {
-        return new Request(route, path, fragile, id, inPath, body, trace, waitMs, shortCall, newTag);
-    }
-
-    /** The form on its own route. */
-    Request alone() {
-        return shortCall == null ? this : of(route, shortCall.longForm(tag), trace);
+        return new Request(route, path, fragile, id, inPath, body, trace, waitMs, shopCall, newTag);
     }
 
     /** The path and the query, which has the fragile texts. */
@@ -87,11 +83,14 @@ record Request(
         return target;
     }
 
+    /** About its bytes in a batch or a frame. */
+    int length() {
+        int fields = shopCall != null ? shopCall.length() : CALL_BYTES + inPath.length() + body.length();
+        return fields + id.length() + trace.length();
+    }
+
     /** The form in a batch. */
     String asCall() {
-        if (shortCall != null) {
-            return shortCall.asCall(trace, tag);
-        }
         var call = new StringBuilder(96 + body.length()).append("{\"call\":\"");
         call.append(route.operation()).append('"');
         if (route.takesId()) {

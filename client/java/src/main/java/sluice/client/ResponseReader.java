@@ -10,7 +10,11 @@ import java.util.Locale;
 /** Reads the responses of HTTP/1.1 from one connection. */
 final class ResponseReader {
     /** The leader is "self", the id of another node, or empty. */
-    record Response(int code, String body, boolean keepsAlive, String leader) {}
+    record Response(int code, byte[] body, boolean keepsAlive, String leader) {
+        String text() {
+            return new String(body, StandardCharsets.UTF_8);
+        }
+    }
 
     /** Far more than a batch of events. */
     private static final int BYTES_MAX = 16 << 20;
@@ -61,7 +65,7 @@ final class ResponseReader {
         }
         int code = number(first.substring(9, 12), 10);
         if (code < 200 || code == 204 || code == 304) {
-            return new Response(code, "", !closes && start == end, leader);
+            return new Response(code, new byte[0], !closes && start == end, leader);
         }
         var body = new ByteArrayOutputStream(Math.max(0, Math.min(length, buffer.length)));
         if (isChunked) {
@@ -74,7 +78,7 @@ final class ResponseReader {
                 copy(end - start, body);
             }
         }
-        return new Response(code, body.toString(StandardCharsets.UTF_8), !closes && start == end, leader);
+        return new Response(code, body.toByteArray(), !closes && start == end, leader);
     }
 
     private void copyChunks(ByteArrayOutputStream body) throws IOException {

@@ -54,7 +54,7 @@ final class Retries {
         }
         String status = answer.text("status");
         // For a payment, `unknown` is an answer, and not a status of a later server.
-        boolean isForStaff = request.route() == Routes.SETTLE && status.equals("unknown");
+        boolean isForStaff = request.route() == ShopCall.SETTLE && status.equals("unknown");
         if (reply.status() == Status.UNKNOWN && !isForStaff) {
             throw new OutcomeUnknown("the status " + status + " is unknown", request.id());
         }
@@ -65,7 +65,7 @@ final class Retries {
             long retryAfterMs = answer.numberOrZero("retry_after_ms");
             afterFailure(Failure.later("a retry was " + answer.status(), retryAfterMs));
         } else {
-            end.complete(new Reply(reply.code(), reply.status(), reply.fields(), reply.document(), inDoubt));
+            end.complete(reply.withDoubt(inDoubt));
         }
     }
 

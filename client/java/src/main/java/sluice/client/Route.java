@@ -18,9 +18,17 @@ record Route(
         return method.equals("GET");
     }
 
+    Route inLane(Kind lane) {
+        return new Route(operation, method, path, lane, takesId, query, waitMs, isView);
+    }
+
     /** A call waits only behind those of its own kind. */
     enum Kind {
-        TAKE, SETTLE, ASK, ALONE, WAIT, PROBE;
+        HOLD, PAY, TAKE, SETTLE, ASK, ALONE, WAIT, PROBE;
+
+        boolean isFramed() {
+            return this == HOLD || this == PAY;
+        }
 
         boolean isBatched() {
             return this == TAKE || this == SETTLE || this == ASK;

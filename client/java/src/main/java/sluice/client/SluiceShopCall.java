@@ -5,7 +5,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
+import java.util.function.BiFunction;
 import sluice.client.SluiceException.Rejected;
 
 /**
@@ -17,12 +17,9 @@ import sluice.client.SluiceException.Rejected;
  * @hidden
  */
 public final class SluiceShopCall {
-    /** The routes that a shop uses. */
+    /** The routes of the calls that travel in no frame. */
     public enum Operation {
         OFFER(Routes.SHOW_AVAILABLE),
-        HOLD(Routes.HOLD_CART),
-        NOTICE(Routes.ANNOUNCE_PAYMENT),
-        SETTLE(Routes.SETTLE),
         SHOW(Routes.SHOW_CART),
         RETURN(Routes.RETURN_PURCHASE);
 
@@ -33,22 +30,35 @@ public final class SluiceShopCall {
         }
     }
 
+    /** Makes a result from the document of a reply, and from the only product of its hold or null. */
+    public interface Reader<R> extends BiFunction<Map<String, Object>, String, R> {}
+
     private final Route route;
     private final Fields fields = new Fields();
 
     public SluiceShopCall(Operation operation) {
-        route = operation.route;
+        this(operation.route);
+    }
+
+    private SluiceShopCall(Route route) {
+        this.route = route;
     }
 
     public static SluiceShopCall hold(String cart, String user, List<Item> items) {
-        var call = new SluiceShopCall(Operation.HOLD);
-        call.fields.shortCall = ShortCall.hold(cart, user, items, call.fields);
+        var call = new SluiceShopCall(ShopCall.HOLD);
+        call.fields.shopCall = ShopCall.hold(cart, user, items, call.fields);
+        return call;
+    }
+
+    public static SluiceShopCall paying(String reference) {
+        var call = new SluiceShopCall(ShopCall.PAYING);
+        call.fields.shopCall = ShopCall.paying(reference, call.fields);
         return call;
     }
 
     public static SluiceShopCall settle(String reference, String payment) {
-        var call = new SluiceShopCall(Operation.SETTLE);
-        call.fields.shortCall = ShortCall.settle(reference, payment, call.fields);
+        var call = new SluiceShopCall(ShopCall.SETTLE);
+        call.fields.shopCall = ShopCall.settle(reference, payment, call.fields);
         return call;
     }
 
@@ -85,16 +95,16 @@ public final class SluiceShopCall {
     }
 
     /** If the reader has no result for a reply, it returns null, and the call throws {@link Rejected}. */
-    public <R> R send(Client client, Function<Map<String, Object>, R> reader) {
+    public <R> R send(Client client, Reader<R> reader) {
         return read(client.call(route, fields), reader);
     }
 
-    public <R> CompletableFuture<R> sendAsync(Client client, Function<Map<String, Object>, R> reader) {
+    public <R> CompletableFuture<R> sendAsync(Client client, Reader<R> reader) {
         return client.callAsync(route, fields, reply -> read(reply, reader));
     }
 
-    private static <R> R read(Reply reply, Function<Map<String, Object>, R> reader) {
-        R result = reader.apply(reply.document());
+    private static <R> R read(Reply reply, Reader<R> reader) {
+        R result = reader.apply(reply.document(), reply.product());
         if (result == null) {
             throw new Rejected(reply.answer());
         }

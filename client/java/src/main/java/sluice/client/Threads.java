@@ -2,7 +2,6 @@ package sluice.client;
 
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
-import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadFactory;
@@ -12,14 +11,6 @@ import java.util.concurrent.TimeUnit;
 final class Threads {
     /** Each of these waits for one request at a time. */
     static final Executor CARRIERS = Executors.newCachedThreadPool(named("sluice-carrier"));
-    /** Completes the futures of a shop. Its callbacks may block, so they must not run on a carrier. */
-    static final Executor CALLBACKS = new ForkJoinPool(
-        Math.max(4, Runtime.getRuntime().availableProcessors()), pool -> {
-            var thread = ForkJoinPool.defaultForkJoinWorkerThreadFactory.newThread(pool);
-            thread.setName("sluice-callback");
-            thread.setContextClassLoader(Threads.class.getClassLoader());
-            return thread;
-        }, null, true);
 
     private static final ScheduledThreadPoolExecutor TIMER =
         new ScheduledThreadPoolExecutor(1, named("sluice-timer"));

@@ -7,14 +7,24 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.function.Function;
 
-/** A JSON object of a reply. An absent field is null, false or an empty list. */
-record Document(Map<?, ?> fields) {
+/**
+ * A JSON object of a reply. An absent field is null, false or an empty list.
+ *
+ * @param product the only one of a hold, or null
+ */
+record Document(Map<?, ?> fields, String product) {
     String status() {
         return text("status");
     }
 
     String text(String name) {
         return Objects.toString(fields.get(name), null);
+    }
+
+    /** A refusal can have the character NUL in the place of the product. */
+    String textWithProduct(String name) {
+        String text = text(name);
+        return text == null || product == null ? text : text.replace("\0", product);
     }
 
     boolean isSet(String name) {
@@ -40,7 +50,7 @@ record Document(Map<?, ?> fields) {
     }
 
     Document object(String name) {
-        return fields.get(name) instanceof Map<?, ?> object ? new Document(object) : null;
+        return fields.get(name) instanceof Map<?, ?> object ? new Document(object, product) : null;
     }
 
     <T> List<T> list(String name, Function<Document, T> reader) {
@@ -49,7 +59,7 @@ record Document(Map<?, ?> fields) {
         }
         var list = new ArrayList<T>(elements.size());
         for (Object element : elements) {
-            list.add(reader.apply(new Document((Map<?, ?>) element)));
+            list.add(reader.apply(new Document((Map<?, ?>) element, product)));
         }
         return Collections.unmodifiableList(list);
     }

@@ -60,7 +60,8 @@ final class Results {
 
     static SettleResult settle(Document reply) {
         return switch (reply.status()) {
-            case "sold" -> sale(reply);
+            case "sold" -> new Sold(reply.text("order"), reply.isSet("repeated"),
+                reply.numberOrZero("returned"), reply.text("message"));
             case "failed" -> new Returned(reply.text("order"), reply.text("message"), true);
             case "returned" -> new Returned(reply.text("order"), reply.text("message"), false);
             case "refund" -> new Refund(reply.text("cause"), reply.text("message"));
@@ -120,22 +121,12 @@ final class Results {
             deal.isSet("waiting_list"));
     }
 
-    private static SettleResult sale(Document reply) {
-        long returned = reply.numberOrZero("returned");
-        // A node of release 0cc466a9 lacks the statuses `failed` and `returned`.
-        if (returned > 0 && reply.numberOrZero("returnable") == 0) {
-            boolean hasFailed = PAYMENT_FAILED.equals(reply.text("cause"));
-            return new Returned(reply.text("order"), reply.text("message"), hasFailed);
-        }
-        return new Sold(reply.text("order"), reply.isSet("repeated"), returned, reply.text("message"));
-    }
-
     private static Refused refused(Document reply, String usualMessage) {
         String status = Objects.toString(reply.text("refusal"), reply.status());
         String reason = reply.isSet("paused") ? "paused" : status;
-        String message = Objects.toString(reply.text("message"), usualMessage);
+        String message = Objects.toString(reply.textWithProduct("message"), usualMessage);
         var items = reply.list("failed_items", item -> new RefusedItem(
-            item.text("product"), item.status(), item.number("free"), item.text("binds")));
+            item.textWithProduct("product"), item.status(), item.number("free"), item.text("binds")));
         return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"),
             reply.text("room"), reply.text("wait_path"), reply.text("unpaid_cart"));
     }

@@ -1,6 +1,7 @@
 package sluice.shop;
 
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -35,7 +36,7 @@ record ShopRequest<R>(SluiceShopCall call, Function<Document, R> reader) {
     }
 
     static ShopRequest<PayingResult> paying(String reference, Consumer<ShopOptions.Paying> options) {
-        var call = new SluiceShopCall(Operation.NOTICE).put("reference", reference);
+        var call = SluiceShopCall.paying(reference);
         options.accept(new ShopOptions.Paying(call));
         return new ShopRequest<>(call, Results::paying);
     }
@@ -60,11 +61,15 @@ record ShopRequest<R>(SluiceShopCall call, Function<Document, R> reader) {
     }
 
     R send(Client client) {
-        return call.send(client, fields -> reader.apply(new Document(fields)));
+        return call.send(client, this::read);
     }
 
     CompletableFuture<R> sendAsync(Client client) {
-        return call.sendAsync(client, fields -> reader.apply(new Document(fields)));
+        return call.sendAsync(client, this::read);
+    }
+
+    private R read(Map<String, Object> fields, String product) {
+        return reader.apply(new Document(fields, product));
     }
 
     private static boolean hasUnits(List<Item> items) {

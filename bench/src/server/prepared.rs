@@ -14,12 +14,12 @@ use crate::process::ProcessStats;
 use crate::server::OwnedChild;
 use crate::server::sluice::create_data_folder;
 
-pub(super) const DROP: &str = "air";
+pub(crate) const DROP: &str = "air";
 
 /// Only root may use the port 443.
 const DOOR_PORT: u16 = 8443;
 
-pub(super) struct PreparedHosts {
+pub(crate) struct PreparedHosts {
     /// The services end in the order of these fields, and the data is deleted last.
     services: Vec<(&'static str, OwnedChild)>,
     nodes: Vec<OwnedChild>,
@@ -30,7 +30,7 @@ pub(super) struct PreparedHosts {
 
 impl PreparedHosts {
     /// Starts the nodes. `flags` are further ones of `sluice prepare`.
-    pub(super) fn start(binary: &Path, parent: &Path, flags: &[&str]) -> Result<Self, BenchError> {
+    pub(crate) fn start(binary: &Path, parent: &Path, flags: &[&str]) -> Result<Self, BenchError> {
         // The ports are fixed, so each run has its own network.
         let network = [fastrand::u8(1..=254), fastrand::u8(1..=254)];
         let mut hosts = Self {
@@ -51,7 +51,7 @@ impl PreparedHosts {
         Ok(hosts)
     }
 
-    pub(super) fn start_services(&mut self) -> Result<(), BenchError> {
+    pub(crate) fn start_services(&mut self) -> Result<(), BenchError> {
         let backup = self.root(self.addresses[0]).join("backup");
         fs::create_dir(&backup).map_err(BenchError::io("creating a folder"))?;
         let backup = ["backup", &backup.to_string_lossy(), "--follow"];
@@ -63,25 +63,25 @@ impl PreparedHosts {
     }
 
     /// A file of the prepared folder.
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join("production").join(name)
     }
 
-    pub(super) fn door_address(&self) -> SocketAddr {
+    pub(crate) fn door_address(&self) -> SocketAddr {
         (self.addresses[0], DOOR_PORT).into()
     }
 
-    pub(super) fn urls(&self, scheme: &str, port: u16) -> String {
+    pub(crate) fn urls(&self, scheme: &str, port: u16) -> String {
         self.addresses.map(|address| format!("{scheme}{address}:{port}")).join(",")
     }
 
     /// The ids of the processes of all services, with their names.
-    pub(super) fn service_ids(&self) -> impl Iterator<Item = (&'static str, u32)> {
+    pub(crate) fn service_ids(&self) -> impl Iterator<Item = (&'static str, u32)> {
         self.services.iter().map(|(name, child)| (*name, child.0.id()))
     }
 
     /// Each node, named by its role.
-    pub(super) fn named_nodes(&self) -> Result<Vec<(&'static str, ProcessStats)>, BenchError> {
+    pub(crate) fn named_nodes(&self) -> Result<Vec<(&'static str, ProcessStats)>, BenchError> {
         let mut named = Vec::new();
         for (address, node) in self.addresses.iter().zip(&self.nodes) {
             let status = self.operate(&["status", "--ops", &format!("{address}:7480")])?;
@@ -95,7 +95,7 @@ impl PreparedHosts {
     }
 
     /// Runs a command of the operator, and returns its JSON.
-    pub(super) fn operate(&self, words: &[&str]) -> Result<Value, BenchError> {
+    pub(crate) fn operate(&self, words: &[&str]) -> Result<Value, BenchError> {
         let mut command = Command::new("sh");
         command.args(["-c", r#". "$0" && exec "$@""#]).arg(self.path("operator/env"));
         output_of(command.arg(&self.binary).args(words).arg("--json"))
@@ -159,7 +159,7 @@ impl PreparedHosts {
     }
 
     /// Fails with the log of a service that has ended.
-    pub(super) fn check_services(&mut self) -> Result<(), BenchError> {
+    pub(crate) fn check_services(&mut self) -> Result<(), BenchError> {
         for (name, child) in &mut self.services {
             if !matches!(child.0.try_wait(), Ok(None)) {
                 let log = fs::read_to_string(self.folder.path().join(format!("{name}.log")));
