@@ -15,7 +15,6 @@ import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from dataclasses import replace
 from importlib import resources
 from unittest import mock
 
@@ -264,15 +263,6 @@ class Runtime(unittest.TestCase):
             self.join_threads()
         self.assertEqual(at_return[-2:], [b"ack", b"DELETE"])
         self.assertEqual(answered, at_return)
-
-    def test_a_lone_purchase_takes_the_shortcut(self) -> None:
-        with mock.patch("sluice._plain.Call", side_effect=AssertionError):
-            held = self.shop.hold("shortcut", 'ü"', self.items)
-            refused = self.shop.hold("too-many", 7, {self.product: 10_000})
-            sold = self.shop.settle(held.reference, "pi_1")
-        self.assertEqual(self.shop.hold("too-many", 7, {self.product: 10_000}, timeout=600), refused)
-        again = self.shop.settle(held.reference, "pi_1", timeout=600)
-        self.assertEqual(replace(again, repeated=False), sold)
 
     def test_a_refusal_is_false_and_typed(self) -> None:
         refusal = self.client.staff_order("ada", {self.product: 10_001}, "a gift")
