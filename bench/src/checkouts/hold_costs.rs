@@ -144,8 +144,11 @@ impl HoldCostsArgs {
         let ServerBenchArgs { bench, settings } = &self.server;
         let mut shop = Command::new(program);
         if shape.way == Way::WithTls {
-            let hosts = PreparedHosts::start(binary, &bench.folder, &["--upstream", "http://127.0.0.1:1"])?;
-            shape.open_drops(folder, |words| hosts.operate(&[words, &["--deadline=60s"]].concat()).map(drop))?;
+            let hosts =
+                PreparedHosts::start(binary, &bench.folder, &["--upstream", "http://127.0.0.1:1"])?;
+            shape.open_drops(folder, |words| {
+                hosts.operate(&[words, &["--deadline=60s"]].concat()).map(drop)
+            })?;
             shop.arg(hosts.urls("https://", 7380));
             shop.args(["certificates/ca.pem", "tokens/shop.token"].map(|name| hosts.path(name)));
             let nodes = Vec::from_iter(hosts.named_nodes()?.into_iter().map(|(_, node)| node));
