@@ -262,7 +262,7 @@ pub use url::{ADDRESSES_MAX, ServerAddress, UrlError};
 pub use utc::Utc;
 pub use view::{
     Ban, DeadLetter, DropPhase, DropSales, DropSlot, DropState, Group, Line, Member,
-    NamedDeadLetter, NamedReservation, Product, QueuePosition, Reservation, Sale, StreamBounds,
-    Tier, WholeOrder,
+    NamedDeadLetter, NamedReservation, Product, QueuePosition, Reservation, Sale, Selling,
+    StreamBounds, Tier, WholeOrder,
 };
 pub use watch::ReservationWatch;

@@ -19,11 +19,13 @@ mod access;
 mod drops;
 mod groups;
 mod line;
+mod selling;
 
 pub use access::{Ban, Sale, Tier};
 pub use drops::{DropPhase, DropSales, DropSlot, DropState, OfferSales, RoundSales, SoldUnits};
 pub use groups::{DeadLetter, Group, Member, NamedDeadLetter, QueuePosition, StreamBounds};
 pub use line::Line;
+pub use selling::Selling;
 
 /// A product as of `at`. For a limited product `stock = free + held + sold`. For an unlimited
 /// product, `stock` and `free` are 0, and only `held` and `sold` contain units. So use

@@ -9,7 +9,7 @@ use super::{RefusalReason, Shop, ShopRefusal};
 use crate::entrances::EntranceCache;
 use crate::outcome::buyer_message::{CLOSED, NOT_OPEN, PAUSED, UNKNOWN_PRODUCT, shortage_sentence};
 use crate::read_cache::ReadCache;
-use crate::{DealOffer, Error, ProductAvailability, ProductKey};
+use crate::{DealOffer, DropPhase, Error, ProductAvailability, ProductKey, Selling};
 
 /// How long the settings of a sale are reused. So a call in a rush costs one request.
 const AGE_MAX: Duration = Duration::from_millis(250);
@@ -84,16 +84,18 @@ impl Shop {
         let Some(found) = found else {
             return not_on_sale(RefusalReason::UnknownProduct, UNKNOWN_PRODUCT, None);
         };
-        let schedule = found.schedule();
-        if schedule.has_closed(found.at.time_ms) {
-            return not_on_sale(RefusalReason::Closed, CLOSED, None);
-        }
-        if found.is_paused {
-            let message = Box::pin(self.pause_message(&product)).await;
-            return not_on_sale(RefusalReason::Paused, message.as_deref().unwrap_or(PAUSED), None);
-        }
-        if !schedule.has_opened(found.at.time_ms) {
-            return not_on_sale(RefusalReason::NotOpen, NOT_OPEN, schedule.opening().time_ms());
+        let Selling { phase, schedule, limit, .. } = Selling::of(&found);
+        match phase {
+            DropPhase::Open => {}
+            DropPhase::Closed => return not_on_sale(RefusalReason::Closed, CLOSED, None),
+            DropPhase::Paused => {
+                let message = Box::pin(self.pause_message(&product)).await;
+                let message = message.as_deref().unwrap_or(PAUSED);
+                return not_on_sale(RefusalReason::Paused, message, None);
+            }
+            _ => {
+                return not_on_sale(RefusalReason::NotOpen, NOT_OPEN, schedule.opening().time_ms());
+            }
         }
         if found.for_public == 0 {
             let kept = found.held + found.available;
@@ -102,7 +104,7 @@ impl Shop {
         }
         Ok(OfferResult::OnSale {
             units: Some(found.for_public).filter(|units| *units < STOCK_MAX),
-            limit: [found.per_user_limit, found.sale_limit].into_iter().filter(|it| *it > 0).min(),
+            limit,
             closes_ms: schedule.closing_ms(),
             needs_ticket: entrance.needs_ticket,
             room,

@@ -132,18 +132,18 @@ impl DropState {
         };
         let schedule = Schedule::from_fields(slot.opens_ms, slot.closes_ms);
         let following = status.following.map(DropSlot::new);
-        let (phase, current, next) = match at.time_ms {
-            _ if status.called_off_ms.is_some() => (DropPhase::CalledOff, None, None),
-            now_ms if schedule.has_closed(now_ms) => (DropPhase::Closed, None, None),
-            now_ms if schedule.has_opened(now_ms) => (DropPhase::Open, Some(slot), following),
-            now_ms if begins_ms <= now_ms => (DropPhase::Presale, Some(slot), following),
-            _ if schedule.is_unscheduled() => (DropPhase::Unscheduled, None, None),
-            _ => (DropPhase::Scheduled, None, Some(slot)),
+        let has_begun = begins_ms <= at.time_ms || schedule.has_opened(at.time_ms);
+        let phase = match DropPhase::of(schedule, status.pause.is_some(), at.time_ms) {
+            _ if status.called_off_ms.is_some() => DropPhase::CalledOff,
+            DropPhase::Scheduled | DropPhase::Unscheduled if has_begun => DropPhase::Presale,
+            phase => phase,
         };
-        // As in a refusal, the end comes before a pause.
-        let has_ended = matches!(phase, DropPhase::CalledOff | DropPhase::Closed);
-        let pause = status.pause.as_ref().filter(|_| !has_ended);
-        let phase = if pause.is_some() { DropPhase::Paused } else { phase };
+        let (current, next) = match phase {
+            _ if phase.is_over() => (None, None),
+            _ if has_begun => (Some(slot), following),
+            _ => (None, (!schedule.is_unscheduled()).then_some(slot)),
+        };
+        let pause = status.pause.as_ref().filter(|_| phase == DropPhase::Paused);
         let pause_message = pause.map(|it| it.message.clone()).filter(|it| !it.is_empty());
         Self { name: status.name, phase, pause_message, current, next, at }
     }

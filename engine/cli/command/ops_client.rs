@@ -194,6 +194,7 @@ fn response_error(address: &str, status: u16, body: &Json) -> CommandError {
     let (exit, code) = match (body["code"].as_str(), status) {
         (Some("not_reached"), _) => (Exit::Unavailable, "not_reached"),
         (Some("not_found"), _) => (Exit::Refused, "not_found"),
+        (Some("refused"), _) => (Exit::Refused, "refused"),
         (Some("not_retained"), _) => (Exit::Refused, "not_retained"),
         (Some("too_many_changes"), _) => (Exit::Refused, "too_many_changes"),
         (Some("damaged"), _) => (Exit::Refused, "damaged"),

@@ -33,7 +33,7 @@ const MODULES: [&str; 8] = [
 
 /// A translation for an earlier release lacks these. The page then does without them, so that it
 /// does not mix two languages.
-const OPTIONAL_TEXTS: [&str; 11] = [
+const OPTIONAL_TEXTS: [&str; 13] = [
     "may_lock",
     "planned.title",
     "next_slot",
@@ -45,6 +45,8 @@ const OPTIONAL_TEXTS: [&str; 11] = [
     "raffle",
     "how_many",
     "undecided.title",
+    "no_answer.title",
+    "no_answer.text",
 ];
 
 /// Turbo would put the room into the shop's document, where its script runs only the first time.

@@ -8,10 +8,11 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{
-    Client, Error, Line, LinePhase, Opening, PlaceClaims, ProductId, ReservationId, SaleName,
-    Standstill, UserId,
+    Client, DropState, Error, Line, LinePhase, Opening, PlaceClaims, ProductId, ReservationId,
+    SaleName, Standstill, UserId,
 };
 use sluice_protocol::drops::{AddedRoom, DropDraws, DropStatus, EndedDrop};
+use sluice_protocol::schedule::Schedule;
 
 use crate::offer_summary::OfferSummary;
 use crate::room_line::{PRODUCTS_MAX, RoomLine, RoomPhase};
@@ -289,6 +290,11 @@ impl RoomLines {
         if self.is_trial(state.id) { !self.drop.testers.is_empty() } else { is_gathering }
     }
 
+    fn is_over(&self) -> bool {
+        let Some(status) = &self.status else { return self.front().phase() == RoomPhase::Closed };
+        DropState::new(status, Schedule::from_fields(0, 0), self.front().line.at).phase.is_over()
+    }
+
     fn to_json(&self, is_held_up: bool, offers_products: bool) -> Value {
         let describe = |room: &RoomLine| {
             let mut draw =
@@ -305,7 +311,7 @@ impl RoomLines {
             // Only the places of this line have positions, so an app need not look for its draw.
             public["called_below"] = self.front().to_json(is_held_up, None)["called_below"].take();
         }
-        if let Some(pause) = &self.drop.pause {
+        if let Some(pause) = self.drop.pause.as_ref().filter(|_| !self.is_over()) {
             public["paused"] = true.into();
             public["message"] = pause.message.as_str().into();
         }
@@ -357,6 +363,9 @@ impl RoomView {
             Some(lines) => lines.to_json(is_held_up, offers_products),
             None => json!({ "phase": <&str>::from(phase) }),
         };
+        if matches!(facts, RoomFacts::Unknown) {
+            public["no_answer"] = true.into();
+        }
         // It lets a page notice a cache that keeps the state too long.
         public["now_ms"] = now_ms.into();
         Self {

@@ -122,6 +122,48 @@ it("keeps the place while its door is replaced", LIMIT, async (test) => {
   assert.equal((await sluice("room show drop")).late_joins, 0);
 });
 
+it("keeps the place and the message of a pause while a new door has no answer", LIMIT, async (test) => {
+  const { sluice, node, door, flags, visit } = await startSite(test);
+  const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });
+  await sees(page, "The sale opens soon");
+  await sluice("drop pause drop --message Later");
+  await sees(page, "The waiting room is paused");
+  assert.equal(await page.getByText("Opens in").count(), 0);
+  await door.kill();
+  process.kill(node.pid, "SIGSTOP");
+  await startDoor(test, [...flags, "--listen", new URL(door.url).host]);
+  await reads(page, "We have no news at the moment");
+  await sees(page, "The waiting room is paused");
+  await reads(page, /^Later$/);
+  await inspect(page, "door-no-answer");
+  await sees(await visit("/_sluice/wait?to=/checkout"), "The waiting room is reconnecting");
+  process.kill(node.pid, "SIGCONT");
+  await page.getByText("We have no news").waitFor({ state: "hidden" });
+  await sluice("drop end drop --yes");
+  await sees(page, "The sale has ended");
+  await page.locator("#sluice-message:empty").waitFor({ state: "attached" });
+});
+
+it("leads a past buyer to the shop, also from a page that is older than its script", LIMIT, async (test) => {
+  const { sluice, door, visit } = await startSite(test);
+  const page = await visit("/");
+  await page.route("**/wait?*", async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({ response, body: (await response.text()).replace(/<fieldset id="sluice-units".*/, "") });
+  });
+  const wait = () => page.goto(`${door.url}/_sluice/wait?to=/checkout`, { waitUntil: "commit" });
+  await wait();
+  await sees(page, "The sale opens soon");
+  await sluice("drop start drop");
+  const [user, ticket] = [await inShop(page), await page.locator("#ticket").textContent()];
+  const { reference } = await sluice(`cart hold cart SHOE --user ${user} --ticket ${ticket}`);
+  await sluice(`payment settle ${reference} paid`);
+  await wait();
+  await sees(page, "Sold out");
+  await button(page, "Back to the shop").click();
+  await sees(page, "The shop");
+});
+
 it("tells a tab that was away for too long, and joins again on a click", LIMIT, async (test) => {
   const { sluice, visit } = await startSite(test, undefined, oneShoe({ room: `wave = "1s", absence = "0s"` }));
   const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });

@@ -65,7 +65,7 @@ import { part, say, setText } from "./view.js";
 
 /** @typedef {DrawState & {
  *   now_ms?: number, absence_ms?: number, draws?: Record<number, DrawState>,
- *   paused?: boolean, message?: string, shop_down?: boolean,
+ *   paused?: boolean, message?: string, shop_down?: boolean, no_answer?: boolean,
  *   title?: string, turn_ms?: number, presale_ms?: number, next_slot_ms?: number, waiting_list_form?: string,
  *   ticket_ms?: number, raffle?: {opens_ms: number | null, closes_ms: number | null},
  * }} PublicState */

@@ -28,6 +28,9 @@ const STAY_MS_MAX = 3600_000;
 /** @param {DrawState} draw */
 export const isSaleOver = ({ phase }) => phase === "sold_out" || phase === "closed";
 
+/** Whether the cluster itself has said so. @param {import("./calls.js").PublicState} shared */
+export const hasNoRoom = (shared) => shared.phase === "not_ready" && !shared.no_answer;
+
 /** Such a visitor could get a ticket for a size that she does not want, and block it.
  * @param {DrawState} draw */
 export function mustChoose({ phase, products = [] }) {
@@ -46,11 +49,14 @@ export function describe(me, situation, joinAgain) {
   /** @type {View["other"]} */
   const home = shared.shop_down ? undefined : ["to_shop", goToHomePage];
   const other = "has_badge" in me && me.has_badge ? toShop : home;
-  const end = isSaleOver(draw) && !situation.wantsForm ? { ...endView(situation), other } : null;
+  // After the end, a protected page would send the visitor back here.
+  const end = isSaleOver(draw) && !situation.wantsForm ? { ...endView(situation), other: home } : null;
   switch (me.state) {
     case "loading":
-    case "not_ready":
       return { name: me.state, waits: true };
+    case "not_ready":
+      if (hasNoRoom(shared)) return { name: me.state, waits: true };
+      return { name: say("no_answer.title") ? "no_answer" : "loading", waits: true };
     case "admitted":
       return me.paused ? { ...pausedView(situation), other: toShop } : { name: "admitted", waits: true };
     case "waiting":
@@ -184,7 +190,7 @@ const opensAfter = ({ draw, now }, ms) => (draw.opens_ms ?? 0) > now + ms && say
 function opening(situation) {
   const { draw, now } = situation;
   const start = draw.opens_ms ?? 0;
-  if (draw.phase !== "countdown" || start <= now) return [];
+  if (draw.phase !== "countdown" || start <= now || situation.shared.paused) return [];
   if (opensAfter(situation, COUNTDOWN_MS_MAX)) return [["opens_at", dateAndTime(start)]];
   return [["opens_in", countdown(start - now)]];
 }
@@ -217,7 +223,7 @@ function waitingView(me, situation) {
   const choiceName = productName(chosenProduct(), choice?.title);
   const stock = choice?.stock;
   const isGone = stock === "sold_out" || stock === "closed" || me.obstacle === "no_stock";
-  if (phase === "paused") {
+  if (phase === "paused" || situation.shared.paused) {
     return { ...view, ...pausedView(situation), ...(isGone ? { text: "choice_gone" } : { figures }) };
   }
   if (isGone) {

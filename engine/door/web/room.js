@@ -9,7 +9,7 @@
 // two modules may declare the same name.
 
 import { askDoor, readPublicState, sendJoin } from "./calls.js";
-import { captchaView, clickView, describe, isSaleOver, mustChoose } from "./describe.js";
+import { captchaView, clickView, describe, hasNoRoom, isSaleOver, mustChoose } from "./describe.js";
 import { countReturn, goToShop } from "./leaving.js";
 import { passCaptcha, solve } from "./proofs.js";
 import { drawnPosition, quietAhead } from "./quiet.js";
@@ -35,7 +35,7 @@ const QUIET_PAUSE_MS = 60_000;
 const STATE_AGE_MS_MAX = 5000;
 
 /** @type {import("./calls.js").PublicState} */
-let shared = { phase: "not_ready" };
+let shared = { phase: "not_ready", no_answer: true };
 /** @type {VisitorState} */
 let me = { state: "loading", now_ms: 0 };
 /** @type {import("./view.js").View | null} What the page shows while it works, or has stopped. */
@@ -52,6 +52,8 @@ let isPolling = false;
 let isAsking = false;
 /** Whether the last poll has brought no current state. */
 let isBlind = false;
+/** Whether the door has no answer of the cluster, so that the page shows the last known place. */
+let isCutOff = false;
 /** Whether the last answer was that to a join, which sets a cookie. */
 let hasJustJoined = false;
 let hasWaited = false;
@@ -90,6 +92,8 @@ function stop(name) {
 
 /** @param {VisitorState} next */
 function takeState(next) {
+  isCutOff = next.state === "not_ready" && me.state === "waiting" && !hasNoRoom(shared);
+  if (isCutOff) return;
   // The line would have forgiven so short a silence. So another device has used the turn.
   const wasAwake = me.state === "waiting" && next.now_ms - me.now_ms < (shared.absence_ms ?? 0);
   if (next.state === "missed" && (wasAwake || me.state === "over")) next.state = "over";
@@ -186,6 +190,7 @@ function followQuietPlace() {
 
 /** @returns {number} How long the visitor's state stays valid, in milliseconds. */
 function pause() {
+  if (isCutOff) return 1000;
   const isQuiet = me.state === "waiting" && me.is_quiet;
   if ((hasJustJoined && !isQuiet) || badgesInRow) return 0;
   if (followQuietPlace()) return QUIET_PAUSE_MS;
@@ -210,7 +215,8 @@ function pause() {
 async function poll() {
   isPolling = true;
   let state = await readPublicState(false);
-  if (!state || isStale(state)) state = (await readPublicState(true)) ?? state;
+  if (!state || state.no_answer || isStale(state)) state = (await readPublicState(true)) ?? state;
+  if (state?.no_answer) state = null;
   isBlind = !state || isStale(state);
   await drawQuietPlace(state ?? shared);
   shared = state ?? shared;
@@ -227,7 +233,7 @@ function currentView() {
 
 function show() {
   const view = currentView();
-  render(view);
+  render(isCutOff && isBlind ? { ...view, hint: say("no_answer.text") } : view);
   setText(part("drop"), shared.title ?? "");
   const isPaused = shared.paused || ownDraw().phase === "paused";
   const unsaid = isPaused && view.name !== "paused" ? say("paused.title") : "";

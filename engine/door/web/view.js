@@ -28,8 +28,9 @@ const LARGE_FIGURE_LENGTH_MAX = 12;
 /** The page offers no larger quantity. */
 const UNITS_MAX = 10;
 
-/** @param {string} name @returns {HTMLElement} */
-export const part = (name) => /** @type {HTMLElement} */ (document.getElementById(`sluice-${name}`));
+/** A cached page can be older than its script, and lack a part.
+ * @param {string} name @returns {HTMLElement} */
+export const part = (name) => document.getElementById(`sluice-${name}`) ?? document.createElement("div");
 
 /** @type {Record<string, Record<string, string>>} */
 const languages = JSON.parse(part("texts").textContent ?? "");

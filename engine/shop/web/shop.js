@@ -10,6 +10,8 @@ let buyer; // The last buyer state.
 let answeredAt = 0; // The server's time when `buyer` arrived.
 let clockOffset; // The server's time minus performance.now().
 let running = null; // The name of the action that runs.
+let asked = null; // The action that waits for the buyer's yes: {name, state, label}.
+let hasPlace = false; // Whether the door has said that the buyer waits.
 let draft = {}; // What the buyer has chosen and the gateway does not have yet: {size, socks}.
 
 const now = () => performance.now() + clockOffset;
@@ -134,10 +136,17 @@ async function join() {
     if (buyer.state !== "new") return;
   }
   if (sale.raffle) return send("/api/enter", { size });
-  // A buyer who has had a turn needs a new place.
-  if (buyer.state !== "new") await request("/_sluice/leave", {});
+  // A buyer who has ordered needs a new place. After an unused turn, the line may have kept the old one.
+  if (!["new", "passed"].includes(buyer.state)) await request("/_sluice/leave", {});
   await request("/api/size", { size });
-  location.assign("/checkout");
+  location.assign(buyer.state === "passed" ? "/_sluice/wait?to=/checkout" : "/checkout");
+}
+
+/** With `undecided`, the question starts no turn. */
+async function findPlace() {
+  if (sale.raffle || buyer.state !== "new") return;
+  hasPlace = (await request("/_sluice/me?undecided", {})).answer.state === "waiting";
+  render();
 }
 
 async function leave() {
@@ -180,11 +189,23 @@ const ACTIONS = {
   cancel: () => ask("/api/cancel", { order: buyer.order }),
   withdraw: () => send("/api/withdraw", {}),
   check: () => ask("/api/me"),
+  keep: async () => {},
+};
+
+/** What cannot be undone asks first: the title, the text, and the button that keeps things. */
+const QUESTIONS = {
+  return: ["Return the order?", "We refund it, and its pair goes to another buyer.", "Keep the order"],
+  cancel: ["Give your cart back?", "Its pair goes to the next buyer.", "Keep my cart"],
+  leave: ["Give up your turn?", "You would have to join the end of the line.", "Keep my turn"],
+  withdraw: ["Withdraw your entry?", "You lose your place.", "Keep my entry"],
 };
 
 /** Runs one action at a time. The gateway, not this check, prevents a second order. */
 async function run(name) {
   if (running || !name) return;
+  const mustAsk = name in QUESTIONS && asked?.name !== name;
+  asked = mustAsk ? { name, state: buyer.state, label: shown.other[1] } : null;
+  if (mustAsk) return render();
   running = name;
   setText($("error"), "");
   render();
@@ -230,7 +251,7 @@ function countdown(end) {
   return `${hours ? `${hours}:${two(minutes)}` : minutes}:${two(left % 60)}`;
 }
 
-const opening = () => sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
+const opening = () => !sale.is_paused && sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
 
 const STOCK = {
   plenty: "In stock", few: "Few left", held: "All reserved", gone: "Sold out",
@@ -242,7 +263,8 @@ const PHASES = {
   all_taken: "All remaining pairs are reserved. Some may come back.",
   not_open: "The remaining pairs are not on sale yet.",
 };
-const phaseNote = () => PHASES[sale.stock === "not_open" ? "not_open" : sale.phase];
+const pauseNote = () => ["The sale is paused.", sale.pause_message].filter(Boolean).join(" ");
+const phaseNote = () => sale.is_paused ? pauseNote() : PHASES[sale.stock === "not_open" ? "not_open" : sale.phase];
 const REFUSALS = {
   sold_out: ["Sold out", "All pairs are sold. The line continues only if we get more."],
   closed: ["The sale has closed", "We take no more orders."],
@@ -250,6 +272,7 @@ const REFUSALS = {
   limit_reached: ["You have reached the limit", "Each customer can buy one pair, in one size."],
   all_held: ["All pairs are reserved", "Some may come back if their buyers do not pay.", true],
   not_open: ["The sale is not open yet", "We cannot take your order before it opens.", true],
+  paused: ["The sale is paused", "We have not taken your order yet.", true],
   order_system_busy: ["Our order system is busy", "We have not taken your order yet.", true],
 };
 const PAYMENTS = {
@@ -258,7 +281,7 @@ const PAYMENTS = {
   failed: "Your payment failed. You have paid nothing.",
   refunded: "Your payment arrived too late, so we have not taken it.",
 };
-const JOIN_AGAIN = { action: "join", label: "Join the line again", chooses: "size" };
+const joinAgain = () => sale.phase !== "closed" && { action: "join", label: "Join the line again", chooses: "size" };
 
 // ---- Views: one for each buyer state. `figures` maps a label to a value. ----
 // `chooses` shows the choice of a "size" or of a whole "cart". `other` is a second action.
@@ -269,6 +292,10 @@ function welcome() {
   if (endOfLine()) {
     const [title, text] = REFUSALS[endOfLine()];
     return sale.phase === "closed" ? { title, text } : { ...view, title, text };
+  }
+  if (hasPlace) {
+    const text = "The waiting page takes you here at your turn, so keep it open.";
+    return { ...view, step: 1, title: "You are in the line", text, label: "Back to the line", note: phaseNote() };
   }
   const title = buyer.name ? `Hello, ${buyer.name}` : "Get your place in the line";
   const text = sale.phase === "gathering" ? NO_HURRY : "New buyers join at the end of the line.";
@@ -294,7 +321,7 @@ const VIEWS = {
   anonymous: welcome, new: welcome, held,
   admitted: ({ until_ms }) => sale.phase === "closed" ? welcome() : ({
     step: 2, title: "It is your turn", text: "Order now. You pay in the next step.",
-    figures: { "Time to order": countdown(until_ms) },
+    figures: { "Time to order": countdown(until_ms) }, note: sale.is_paused ? pauseNote() : "",
     action: "order", label: running ? "Ordering…" : `Order for ${price()}`,
     chooses: "cart", other: ["leave", "Give up my turn"],
   }),
@@ -309,22 +336,24 @@ const VIEWS = {
   }),
   returned: ({ total_cents }) => ({
     title: "We have your return",
-    text: `We refund ${euros(total_cents)}. You can buy another pair.`, ...JOIN_AGAIN,
+    text: `We refund ${euros(total_cents)}.${endOfLine() ? "" : " You can buy another pair."}`, ...joinAgain(),
   }),
   expired: ({ payment }) => ({
     title: payment === "refunded" ? "You have paid nothing" : "The time to pay has ended",
-    text: "We no longer hold a pair for you.", note: PAYMENTS[payment], ...JOIN_AGAIN,
+    text: "We no longer hold a pair for you.", note: PAYMENTS[payment], ...joinAgain(),
   }),
   cancelled: ({ payment }) => ({
     title: "Your order is cancelled",
-    text: "The pair goes to the next buyer.", note: PAYMENTS[payment], ...JOIN_AGAIN,
+    text: "The pair goes to the next buyer.", note: PAYMENTS[payment], ...joinAgain(),
   }),
-  passed: () => ({
-    title: "Your turn has passed", text: "You can join the end of the line.", ...JOIN_AGAIN,
+  passed: () => sale.phase === "closed" ? welcome() : ({
+    title: "The time to order has run out", text: "The line keeps your place for a while, so go back now.",
+    ...joinAgain(), label: "Back to the line",
   }),
   refused: ({ reason }) => {
     const [title, text, temporary] = REFUSALS[reason];
-    return { title, text, action: temporary && "check", label: "Try again" };
+    const note = reason === "paused" ? sale.pause_message : "";
+    return { title, text, note, action: temporary && "check", label: "Try again" };
   },
 };
 
@@ -343,12 +372,12 @@ function invitation() {
 }
 
 function waiting({ ahead }) {
-  const hasPlace = ahead !== null;
+  const isListed = ahead !== null;
   return {
-    step: 1, title: hasPlace ? "You are on the waiting list" : "You are in the raffle",
+    step: 1, title: isListed ? "You are on the waiting list" : "You are in the raffle",
     text: "You can close this page. If your turn comes, we hold a pair and send you a mail.",
-    figures: hasPlace ? { "Ahead of you": number(ahead) } : drawing(),
-    note: hasPlace && isEdited() ? "With another size, you go to the end of the list." : "",
+    figures: isListed ? { "Ahead of you": number(ahead) } : drawing(),
+    note: isListed && isEdited() ? "With another size, you go to the end of the list." : "",
     action: isEdited() && "join", label: "Change the size", chooses: "size",
     other: ["withdraw", "Withdraw"],
   };
@@ -418,8 +447,14 @@ function renderCart({ chooses }) {
   setText($("socks").firstChild, legend.filter(Boolean).join(" · "));
 }
 
+function question({ name, label }) {
+  const [title, text, keep] = QUESTIONS[name];
+  return { title, text, action: name, label, other: ["keep", keep] };
+}
+
 function render() {
-  const view = (sale.raffle ? RAFFLE_VIEWS : VIEWS)[buyer.state](buyer);
+  if (asked?.state !== buyer.state) asked = null;
+  const view = asked ? question(asked) : (sale.raffle ? RAFFLE_VIEWS : VIEWS)[buyer.state](buyer);
   $("mail").hidden = !sale.raffle || buyer.state === "anonymous";
   setText($("price"), euros(sale.price_cents));
   setText($("stock"), STOCK[sale.stock]);
@@ -468,6 +503,7 @@ async function start() {
   [sale, buyer, answeredAt] = [first.answer, me.answer, now()];
   render();
   listen();
+  findPlace().catch(showError);
   setInterval(tick, 200);
   // A browser slows the interval of a hidden page more than it slows this loop.
   pollSale();

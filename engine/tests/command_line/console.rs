@@ -40,7 +40,7 @@ pub fn planned(shop: &TestShop, headers: Headers<'_>, mut edited: Value) -> Valu
 fn new_drop() -> Value {
     let products = json!({ "SHOE": { "stock": "5" } });
     let form = json!({ "drop": "drop", "opens": "2026-01-01T00:00Z", "products": products });
-    json!({ "form": form, "restocked": [] })
+    json!({ "form": form })
 }
 
 pub fn found(shop: &TestShop, text: &str, kind: &str) -> Value {
@@ -152,12 +152,7 @@ fn only_the_proxy_can_name_a_person() {
 fn of_several_saves_at_once_one_succeeds_and_the_others_are_told() {
     let shop = aged_shop(&[]);
     call(&shop, "save", &planned(&shop, &[], new_drop()));
-    let loaded = call(&shop, "drop-form", &json!({ "sale": "drop" }));
-    let edit = |limit: u32| {
-        let mut form = loaded["form"].clone();
-        form["limit"] = limit.to_string().into();
-        json!({ "form": form, "loaded": loaded["revision"], "restocked": [] })
-    };
+    let edit = |limit: u32| json!({ "source": { "sale": "drop" }, "form": { "limit": limit.to_string() } });
     let saves = [1, 2, 3, 4].map(|limit| planned(&shop, &[], edit(limit)));
     // A sale is no edit.
     shop.run("buy A SHOE --user ann");
@@ -171,7 +166,7 @@ fn of_several_saves_at_once_one_succeeds_and_the_others_are_told() {
     let saved = call(&shop, "drop-form", &json!({ "sale": "drop" }));
     assert_eq!(saved["form"]["limit"], limit.to_string());
     assert_eq!(shop.expect("sluice product show SHOE", 0, "product")["free"], 4);
-    assert_eq!(call(&shop, "plan", &edit(9))["is_outdated"], true);
+    assert_eq!(call(&shop, "plan", &edit(9))["current"], saved["form"]);
 }
 
 #[test]

@@ -18,7 +18,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Creates a drop from a form.
 pub fn create(shop: &TestShop, mut form: Value) {
     form["time_zone"] = "UTC".into();
-    call(shop, "save", &planned(shop, &[], json!({ "form": form, "restocked": [] })));
+    call(shop, "save", &planned(shop, &[], json!({ "form": form })));
 }
 
 pub fn steer(shop: &TestShop, name: &str, action: &str) -> Value {
@@ -35,18 +35,13 @@ pub fn begin_trial(shop: &TestShop, name: &str, tester: &str) {
 /// Ends the slot that was started early, and starts the first one of another day.
 pub fn start_later_slot(shop: &TestShop, name: &str) {
     steer(shop, name, "end");
-    let later = edited(shop, name, |form| {
-        form["opens"] = "2097-01-02 00:00".into();
-        form["closes"] = "never".into();
-    });
+    let later = edited(name, &json!({ "opens": "2097-01-02 00:00", "closes": "never" }));
     call(shop, "save", &planned(shop, &[], later));
     steer(shop, name, "start");
 }
 
-pub fn edited(shop: &TestShop, name: &str, edit: impl FnOnce(&mut Value)) -> Value {
-    let mut loaded = call(shop, "drop-form", &json!({ "sale": name }));
-    edit(&mut loaded["form"]);
-    json!({ "form": loaded["form"], "loaded": loaded["revision"], "restocked": [] })
+pub fn edited(name: &str, patch: &Value) -> Value {
+    json!({ "source": { "sale": name }, "form": patch })
 }
 
 fn summary(shop: &TestShop, name: &str) -> Value {
@@ -92,10 +87,9 @@ fn a_repeated_drop_has_its_own_units_buyers_and_results() {
     shop.run("buy A1 SHOE=10 --user ann");
     steer(&shop, "week-1", "end");
 
-    let mut copy = edited(&shop, "week-1", |form| form["drop"] = "week-2".into())["form"].take();
-    copy["opens"] = FUTURE.into();
-    copy["closes"] = "never".into();
-    create(&shop, copy);
+    let mut copy = edited("week-1", &json!({ "drop": "week-2", "opens": FUTURE }));
+    copy["source"]["is_copy"] = true.into();
+    call(&shop, "save", &planned(&shop, &[], copy));
     steer(&shop, "week-2", "start");
     shop.run("buy A2 SHOE=7 --user ann");
     wait_for_folding(&shop, "A2#1");
@@ -144,7 +138,7 @@ fn the_unchanged_file_undoes_nothing_and_a_save_does_not_add_to_its_stock() {
         &json!({ "sale": "d", "action": "postpone", "start": "2097-01-01 01:00" }),
     );
     steer(&shop, "d", "pause");
-    let limit = edited(&shop, "d", |form| form["key_limits"]["card"]["limit"] = "2".into());
+    let limit = edited("d", &json!({ "key_limits": { "card": { "limit": "2" } } }));
     call(&shop, "save", &planned(&shop, &[], limit));
     shop.run("sluice apply drop.toml");
     let drop = summary(&shop, "d");
@@ -153,8 +147,8 @@ fn the_unchanged_file_undoes_nothing_and_a_save_does_not_add_to_its_stock() {
     let exported = exported["file"].as_str().unwrap();
     assert!(exported.contains("drop = \"d\"") && exported.contains("card"), "{exported}");
 
-    let mut more = edited(&shop, "d", |_| {});
-    more["deliveries"] = json!([{ "product": "SHOE", "units": 20 }]);
+    let mut more = edited("d", &json!({}));
+    more["deliveries"] = json!([{ "product": "SHOE", "units": 20, "id": "DN-1" }]);
     let reviewed = planned(&shop, &[], more);
     shop.write("drop.toml", file(120));
     shop.run("sluice apply drop.toml --change-stock");
@@ -205,8 +199,7 @@ fn an_upload_counts_the_unsold_units_at_its_moment() {
         let upload = json!({ "base64": BASE64_STANDARD.encode(file), "locations": ["Shop"] });
         let preview = call(&shop, "upload", &upload);
         assert_eq!(preview["stock"]["products"], json!([["CAP", units.to_string()]]));
-        let stock = units.to_string().into();
-        let mut form = edited(&shop, "d", |form| form["products"]["CAP"]["stock"] = stock);
+        let mut form = edited("d", &json!({}));
         form["counts"] =
             json!([{ "product": "CAP", "units": units, "taken_ms": preview["taken_ms"] }]);
         form
@@ -264,13 +257,12 @@ fn a_step_that_cannot_be_made_names_the_cause() {
 fn a_delivery_is_saved_once() {
     let shop = TestShop::start();
     create(&shop, json!({ "drop": "d", "products": { "CAP": { "stock": "100" } } }));
-    let mut more = edited(&shop, "d", |form| form["products"]["CAP"] = json!({}));
-    more["deliveries"] = json!([{ "product": "CAP", "units": 20 }]);
+    let mut more = edited("d", &json!({}));
+    more["deliveries"] = json!([{ "product": "CAP", "units": 20, "id": "typed-1" }]);
     let reviewed = planned(&shop, &[], more);
     call(&shop, "save", &reviewed);
-    for repeat in [planned(&shop, &[], reviewed.clone()), reviewed] {
-        assert_eq!(call_with(&shop.node.ops, &[], "save", &repeat).0, 409);
-    }
+    assert_eq!(call_with(&shop.node.ops, &[], "save", &reviewed).0, 409);
+    assert_eq!(call(&shop, "plan", &reviewed)["changes"], json!([]));
     assert_eq!(free(&shop, "CAP"), 120);
 }
 

@@ -48,7 +48,7 @@ fn each_answer_names_its_round_and_only_the_orders_of_this_round() {
     let limit =
         "1 of 1 allowed of SHOE in the slot at 2097-01-02 10:00 of the drop d, by order A2#1.";
     assert_eq!(explain(&shop, "ann", "SHOE", limit), json!(["A2#1"]));
-    assert_eq!(call(&shop, "product", &json!({ "product": "SHOE" }))["limit"], 1);
+    assert_eq!(call(&shop, "stock", &json!({ "product": "SHOE" }))["limit"], 1);
     shop.run("for id in B2 B3; do sluice cart hold $id SHOE --user bob; sluice cancel $id#1; done");
     assert_eq!(explain(&shop, "bob", "SHOE", "2 of 2 unpaid carts"), json!(["B2#1", "B3#1"]));
 

@@ -82,12 +82,12 @@ fn a_title_belongs_to_its_product_and_the_newer_one_wins() {
     let found = call(&shop, "results", &json!({ "sale": "d", "filter": "rot MÜTZ" }));
     assert_eq!(column(&found["rows"], "product"), json!(["CAP"]));
 
-    let typed = edited(&shop, "d", |form| form["products"]["SHOE"]["title"] = "Typed".into());
+    let typed = edited("d", &json!({ "products": { "SHOE": { "title": "Typed" } } }));
     call(&shop, "save", &planned(&shop, &[], typed));
     assert!(apply("Runner").status.success());
     assert_eq!(titles(&shop)[0], "Typed");
     apply("Racer");
-    let cleared = edited(&shop, "d", |form| form["products"]["CAP"] = json!({}));
+    let cleared = edited("d", &json!({ "products": { "CAP": { "title": null } } }));
     call(&shop, "save", &planned(&shop, &[], cleared));
     shop.run("sluice drop remove d --yes");
     create(&shop, json!({ "drop": "next", "products": { "SHOE": {} } }));

@@ -44,13 +44,14 @@ fn support_finds_a_folded_order_after_a_restart_and_takes_it_back_in_three_ways(
     assert_eq!(call(&shop, "order", &json!({ "order": "Web-1#1" }))["customer"], "ann@example.com");
     let explained = shop.expect("sluice explain SHOE --user ann@example.com", 1, "cannot_buy");
     assert_eq!(explained["orders"], json!(["Web-1#1"]));
-    for action in ["return", "exchange", "transfer"] {
+    for (seen, action) in ["return", "exchange", "transfer"].iter().enumerate() {
         let form = json!({
             "action": action, "id": action, "order": "Web-1#1", "customer": "ann@example.com",
-            "items": [["SHOE", 1]], "new_items": [["SHOE", 1]], "to": "bob",
+            "items": [["SHOE", 1]], "new_items": [["SHOE", 1]], "to": "bob", "seen": seen,
             "writes_off": false, "keeps_limit": false, "is_after_closing": false,
         });
         call(&shop, "help", &form);
+        assert_eq!(call_with(&shop.node.ops, &[], "help", &form).0, 412, "{action}");
     }
     let labels = json!(["Partly exchanged", "Partly returned", "Partly transferred"]);
     assert_eq!(page_of_ann(&shop)["orders"][1]["labels"], labels);

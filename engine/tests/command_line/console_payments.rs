@@ -76,23 +76,24 @@ fn the_books_have_each_payment_when_the_holds_are_forgotten() {
     let shop = shop.restart();
     let books = call(&shop, "books", &json!({ "sale": "d" }));
     let rows = books["rows"].as_array().unwrap().iter();
-    let rows: Value =
-        rows.map(|it| json!([it["kind"], it["payment"], it["order"], it["units"]])).collect();
+    let row = |it: &Value| json!([it["kind"], it["payment"], it["customer"], it["goods"]]);
     let expected = json!([
-        ["refund", "=pi_twice", "cart-ada#1", 0],
-        ["refund", "pi_cleo", "cart-cleo#1", 0],
-        ["sale", "pi_Ada", "cart-ada#1", 1],
-        ["exchange", "pi_Ada", "cart-ada#1", -1],
-        ["sale", "pi_bob", "cart-bob#1", 1],
-        ["failed payment", "pi_bob", "cart-bob#1", -1],
-        ["exchange", "pi_Ada", "X-1", 1],
+        ["sale", "pi_Ada", "ada", "1 × SHOE-42"],
+        ["sale", "pi_bob", "bob", "1 × SHOE-42"],
+        ["refund", "=pi_twice", "ada", "1 × SHOE-42"],
+        ["refund", "pi_cleo", "cleo", "1 × SHOE-42"],
+        ["exchange", "pi_Ada", "ada", "1 × SHOE-42"],
+        ["failed payment", "pi_bob", "bob", "1 × SHOE-42"],
     ]);
-    assert_eq!((rows, &books["gaps"]), (expected, &json!([])));
+    assert_eq!(rows.map(row).collect::<Value>(), expected);
     let sheet = call(&shop, "books", &json!({ "sale": "d", "as_csv": true }));
     let csv = sheet["csv"].as_str().unwrap();
-    assert!(csv.lines().count() == 8 && !csv.contains(",=pi_twice"), "{csv}");
+    assert!(csv.lines().count() == 7 && !csv.contains(",=pi_twice"), "{csv}");
 
-    assert_eq!(find(&shop, "pi_cleo")["payments"][0]["order"], "cart-cleo#1");
+    assert_eq!(find(&shop, "PI_cleo")["payments"][0]["order"], "cart-cleo#1");
+    assert_eq!(answers(&find(&shop, "cleo")), json!([["pi_cleo", "refund"]]));
+    shop.run("sluice forget cleo");
+    assert!(!call(&shop, "books", &json!({})).to_string().contains("\"cleo\""));
     let winners = call(&shop, "winners", &json!({ "sale": "d" }));
     let paid = call(&shop, "orders", &json!({ "sale": "d", "state": "confirmed" }));
     for list in [winners, paid].map(|list| list.to_string()) {

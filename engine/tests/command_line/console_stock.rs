@@ -18,7 +18,7 @@ fn shop_with(products: usize) -> TestShop {
     let product = |n| (format!("P-{n}"), json!({ "stock": "5", "title": format!("Heron {n}") }));
     let products: Value = (0..products).map(product).collect();
     let form = json!({ "drop": "drop", "opens": "2026-01-01T00:00Z", "products": products });
-    call(&shop, "save", &planned(&shop, &[], json!({ "form": form, "restocked": [] })));
+    call(&shop, "save", &planned(&shop, &[], json!({ "form": form })));
     shop
 }
 
@@ -51,14 +51,14 @@ fn the_pages_of_a_list_have_each_row_once() {
         assert_eq!((rows.len(), BTreeSet::from_iter(&rows).len()), (60, 60), "{rows:?}");
     }
     assert!(products("nothing").is_empty());
-    let product = call(&shop, "product", &json!({ "product": "P-59" }));
-    assert_eq!([&product["title"], &product["state"]], ["Heron 59", "on_sale"]);
+    let product = call(&shop, "stock", &json!({ "product": "P-59" }));
+    assert_eq!([&product["title"], &product["state"]], ["Heron 59", "open"]);
 }
 
 #[test]
 fn a_late_or_repeated_change_of_the_stock_invents_no_unit() {
     let shop = shop_with(1);
-    let product = || call(&shop, "product", &json!({ "product": "P-0" }));
+    let product = || call(&shop, "stock", &json!({ "product": "P-0" }));
     for (kind, units, free) in [("restock", "3", 7), ("count", "7", 6), ("write_off", "2", 3)] {
         let typed = json!({ "kind": kind, "number": product()["number"], "units": units });
         let edit = call(&shop, "prepare-stock", &typed)["edit"].take();
@@ -68,8 +68,6 @@ fn a_late_or_repeated_change_of_the_stock_invents_no_unit() {
             assert_eq!(product()["free"], free, "{kind}");
         }
     }
-    let newest = json!({ "customer": "write_off", "order": "write_off#1", "units": 1 });
-    assert_eq!(product()["buyers"]["rows"][0], newest);
     assert!(shop.read("server.log").contains("StockEdit { kind: WriteOff"));
 }
 
@@ -93,14 +91,14 @@ fn a_change_of_rates_creates_neither_a_drop_nor_a_waiting_room() {
 fn several_roles_read_products_and_only_an_operator_changes_them() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("accounts.toml");
-    let all = "products product orders search customer order rates bans \
+    let all = "products stock orders search customer order rates bans \
         prepare-stock change-stock product-limit change-rates";
     let people = [
         ("observe", ""),
         ("buy", ""),
-        ("observe,buy", "products product orders search customer order rates"),
-        ("merchandise", "products product orders"),
-        ("support", "products product orders search customer order bans"),
+        ("observe,buy", "products stock orders search customer order rates"),
+        ("merchandise", "products stock orders"),
+        ("support", "products stock orders search customer order bans"),
         ("operate", all),
     ]
     .map(|(roles, calls)| {

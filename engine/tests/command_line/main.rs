@@ -19,6 +19,7 @@ mod catch_up;
 mod checkout;
 mod connector_flags;
 mod console;
+mod console_books;
 mod console_drops;
 mod console_explanations;
 mod console_lists;

@@ -80,7 +80,7 @@ fn only_operators_make_exceptions_and_the_audit_log_has_each_reason() {
         assert_eq!(http_request::send(&http, None, &request, headers).status, status);
         for action in ["staff_order", "exchange"] {
             let form = json!({
-                "action": action, "id": action, "order": "A", "customer": "ada",
+                "action": action, "id": action, "order": "A", "customer": "ada", "seen": 0,
                 "items": [["CAP", 1]], "new_items": [["CAP", 2]], "writes_off": false,
                 "is_after_closing": false, "reason": "by-form", "staff_reason": "by-exchange",
             });

@@ -213,7 +213,7 @@ def audit(books: Books, marker: str) -> None:
         books.require("product", Call("GET", route))
         books.require("product", Call("GET", f"{route}/return-terms"))
         books.require("list", Call("GET", f"{route}/reservations?limit=1000"))
-        books.require("product page", Page("product", {"product": product}))
+        books.require("product page", Page("stock", {"product": product}))
     books.require("product", Command("product show VINYL"))
     books.require("bans", Call("GET", "bans"))
     for drop in books.drops:

@@ -172,7 +172,8 @@ class Shop:
         form: Json = {"action": action, "id": new.id, "order": old.id, "customer": old.user}
         form |= {"items": [[old.left()[0]["product"], 1]], "new_items": [["SOCKS", 1]]}
         form |= {"to": new.user, "writes_off": False, "keeps_limit": False}
-        page = Page("help", form | {"is_after_closing": False})
+        seen = sum(int(it["returned"]) for it in old.items if not it["drawn"])
+        page = Page("help", form | {"is_after_closing": False, "seen": seen})
         if is_success(self.books.record("support", page)):
             self.books.successes["support of a folded order"] += old.is_folded
             self.books.show(old)

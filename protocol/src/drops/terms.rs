@@ -152,6 +152,20 @@ pub enum StockChange {
     Delivery { id: u128, units: u32, creates: bool },
 }
 
+impl ProductChange {
+    /// Whether it is only a further delivery for the product of the change before it. Their ids
+    /// must ascend.
+    pub fn adds_to(&self, before: &Self) -> bool {
+        let Some(StockChange::Delivery { id, creates: false, .. }) = self.stock else {
+            return false;
+        };
+        matches!(before.stock, Some(StockChange::Delivery { id: earlier, .. }) if earlier < id)
+            && self.product == before.product
+            && self.contains.is_none()
+            && self.is_capacity.is_none()
+    }
+}
+
 impl StockChange {
     /// The stock with which it creates its product, if it does. A delivery comes on top.
     pub fn created_stock(self) -> Option<Option<u64>> {

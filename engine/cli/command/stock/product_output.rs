@@ -1,10 +1,9 @@
 //! What the outputs of several commands say about a product.
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Client, Product, ProductAvailability, ProductKey, Tier, Utc};
+use sluice_client::{Client, Product, ProductAvailability, ProductKey, Selling, Tier, Utc};
 use sluice_drop::sells_outside_drops;
 use sluice_json::drops::AvailableJson;
-use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::report::ReportStatus;
 
 use crate::command::output::{CommandOutput, count_of, product_json};
@@ -48,20 +47,23 @@ pub(super) fn with_availability(
     if let Some(sale) = view.sale.filter(|_| found.is_paused) {
         return output.note(format!("Its drop {sale} is paused."));
     }
-    let Some(drop) = view.drop else { return output };
-    let mut terms = Vec::from_iter(view.state.map(str::to_owned));
-    if found.available < STOCK_MAX {
-        terms.push(format!("{} available", count_of(found.available, "unit")));
-    }
-    terms.extend(view.opens_ms.filter(|ms| *ms > 0).map(|ms| format!("from {}", Utc(ms))));
-    terms.extend(found.schedule().closing_ms().map(|ms| format!("until {}", Utc(ms))));
-    let limit = [found.per_user_limit, found.sale_limit].into_iter().filter(|it| *it > 0).min();
-    terms.extend(limit.map(|limit| format!("at most {limit} for each user")));
+    let selling = Selling::of(found);
+    let Some(drop) = selling.drop else { return output };
     let own_terms = ["per_user_limit", "sale_limit", "opens_ms", "closes_ms"];
     output
         .hide(&own_terms)
         .hide(&["hold_ms", "hold_age_ms_max", "late_confirms"])
-        .note(format!("The terms of the drop {drop} apply: {}.", terms.join(", ")))
+        .note(format!("The terms of the drop {drop} apply: {}.", terms_of(selling)))
+}
+
+fn terms_of(Selling { phase, schedule, left, limit, .. }: Selling) -> String {
+    let mut terms = vec![phase.name().to_owned()];
+    terms.extend(left.map(|units| format!("{} available", count_of(units, "unit"))));
+    let opens_ms = schedule.opening().time_ms().filter(|ms| *ms > 0);
+    terms.extend(opens_ms.map(|ms| format!("from {}", Utc(ms))));
+    terms.extend(schedule.closing_ms().map(|ms| format!("until {}", Utc(ms))));
+    terms.extend(limit.map(|limit| format!("at most {limit} for each user")));
+    terms.join(", ")
 }
 
 /// Adds whether it sells outside drops, and the deal that only asking items get.
@@ -78,11 +80,8 @@ pub(super) fn with_selling(
     let output = output
         .json_only(json!({ "sells_outside_drops": sells }))
         .note_if(!product.retired && !product.is_capacity, note);
-    match found.and_then(|it| it.deal).filter(|deal| deal.has_usual_orders) {
-        Some(deal) => {
-            let left = count_of(deal.left, "unit");
-            output.note(format!("Its deal in the drop {} has {left} left.", deal.round.drop))
-        }
+    match found.and_then(Selling::of_deal).and_then(|deal| Some((deal.drop?, terms_of(deal)))) {
+        Some((drop, terms)) => output.note(format!("Its deal in the drop {drop}: {terms}.")),
         None => output,
     }
 }

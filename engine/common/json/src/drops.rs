@@ -2,7 +2,7 @@
 
 use sluice_client::view::{OfferSales, RoundSales};
 use sluice_client::{
-    DealOffer, DropPhase, DropSales, DropSlot, DropState, ProductAvailability, UserTurn,
+    DealOffer, DropSales, DropSlot, DropState, ProductAvailability, Selling, UserTurn,
 };
 use sluice_protocol::report::NumberOrText;
 
@@ -24,7 +24,7 @@ views! {
         needs_ticket: Option<bool> = None,
         /// For these users: `unscheduled`, `scheduled`, `open`, `paused` or `closed`.
         #[serde(skip_serializing_if = "Option::is_none")]
-        state: Option<&'static str> = Some(phase_of(found).name()),
+        state: Option<&'static str> = Some(Selling::of(found).phase.name()),
         /// When selling starts for them, if it is scheduled.
         #[serde(skip_serializing_if = "Option::is_none")]
         opens_ms: Option<u64> = found.schedule().opening().time_ms(),
@@ -179,16 +179,5 @@ views! {
         by_product: Vec<OfferSalesJson> = sales.products.iter().map(Into::into).collect(),
         /// The present round, and the remembered rounds and trials that have had orders or joins.
         by_round: Vec<RoundSalesJson> = sales.rounds.iter().map(Into::into).collect(),
-    }
-}
-
-/// In the order in which a hold is checked.
-fn phase_of(found: &ProductAvailability) -> DropPhase {
-    match found.schedule() {
-        schedule if schedule.has_closed(found.at.time_ms) => DropPhase::Closed,
-        _ if found.is_paused => DropPhase::Paused,
-        schedule if schedule.has_opened(found.at.time_ms) => DropPhase::Open,
-        schedule if schedule.opening().time_ms().is_some() => DropPhase::Scheduled,
-        _ => DropPhase::Unscheduled,
     }
 }

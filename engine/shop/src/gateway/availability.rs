@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use sluice_client::{Line, LinePhase, ProductAvailability, ProductId};
+use sluice_client::{Line, LinePhase, ProductAvailability, ProductId, Selling};
 
 use super::ShopGateway;
 use crate::catalogue::Article;
@@ -31,14 +31,18 @@ pub(super) enum Availability {
 impl Availability {
     /// Before `start_ms`, when the drop opens, the page shows the stock of its articles.
     fn of(found: &ProductAvailability, start_ms: u64) -> Self {
-        let now_ms = found.at.time_ms;
-        if found.available + found.held == 0 {
+        let Selling { phase, schedule, left, held, .. } = Selling::of(found);
+        if left == Some(0) && held == 0 {
             return Self::SoldOut;
         }
-        if found.schedule().has_closed(now_ms) {
+        if phase.is_over() {
             return Self::Closed;
         }
-        if now_ms.max(start_ms) < found.opens_ms { Self::NotOpen } else { Self::OnSale }
+        if schedule.has_opened(found.at.time_ms.max(start_ms)) {
+            Self::OnSale
+        } else {
+            Self::NotOpen
+        }
     }
 }
 

@@ -143,6 +143,7 @@ pub(super) enum BuyerRefusal {
     Banned,
     LimitReached,
     NotOpen,
+    Paused,
     /// The order system lags. The ticket stays valid.
     OrderSystemBusy,
 }

@@ -187,7 +187,8 @@ pub(super) fn empty_cart(name: &str, buyer: &ShopBuyer) -> Cart {
 fn refusal_of_buyer(refusal: &ShopRefusal) -> Option<BuyerRefusal> {
     match refusal.reason {
         RefusalReason::LimitReached => Some(BuyerRefusal::LimitReached),
-        RefusalReason::NotOpen | RefusalReason::Paused => Some(BuyerRefusal::NotOpen),
+        RefusalReason::NotOpen => Some(BuyerRefusal::NotOpen),
+        RefusalReason::Paused => Some(BuyerRefusal::Paused),
         RefusalReason::Queueing => Some(BuyerRefusal::OrderSystemBusy),
         _ => None,
     }

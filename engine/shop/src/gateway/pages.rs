@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Json, Redirect, Response};
 use bytes::Bytes;
 use serde_json::{Value, json};
-use sluice_client::{DropPhase, LinePhase, Opening};
+use sluice_client::{DropPhase, DropState, LinePhase, Opening};
 use tokio::net::TcpStream;
 
 use super::availability::Availability;
@@ -63,12 +63,16 @@ pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
     (headers, edited.map_or(Bytes::from(contents), Bytes::from)).into_response()
 }
 
-/// The state of the sale. It costs Sluice at most nine requests a second, for any number of buyers.
+/// The state of the sale. It costs Sluice a few requests a second, for any number of buyers.
 pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiError> {
+    let missing = || ApiError::Unavailable(format!("the drop {SALE} does not exist").into());
+    let drop = gateway.drops.get(SALE).await?.ok_or_else(missing)?;
     let mut body = match gateway.settings.raffle {
-        true => describe_raffle(&gateway).await?,
+        true => describe_raffle(&drop),
         false => describe_line(&gateway).await?,
     };
+    body["is_paused"] = (drop.phase == DropPhase::Paused).into();
+    body["pause_message"] = drop.pause_message.clone().into();
     let shoes = gateway.catalogue.shoes();
     let socks = gateway.catalogue.socks();
     let is_true = |words: &&str| shoes.clone().any(|shoe| gateway.stock_of(shoe) == *words);
@@ -163,9 +167,7 @@ async fn describe_line(gateway: &ShopGateway) -> Result<Value, ApiError> {
     }))
 }
 
-async fn describe_raffle(gateway: &ShopGateway) -> Result<Value, ApiError> {
-    let missing = || ApiError::Unavailable(format!("the drop {SALE} does not exist").into());
-    let drop = gateway.drops.get(SALE).await?.ok_or_else(missing)?;
+fn describe_raffle(drop: &DropState) -> Value {
     let phase = match drop.phase {
         DropPhase::Unscheduled | DropPhase::Scheduled | DropPhase::Presale => "gathering",
         DropPhase::Open => "admitting",
@@ -173,7 +175,7 @@ async fn describe_raffle(gateway: &ShopGateway) -> Result<Value, ApiError> {
         _ => "closed",
     };
     let opens_ms = drop.current.or(drop.next).map(|slot| slot.opens_ms);
-    Ok(json!({ "raffle": true, "phase": phase, "opens_ms": opens_ms }))
+    json!({ "raffle": true, "phase": phase, "opens_ms": opens_ms })
 }
 
 impl ShopGateway {

@@ -12,6 +12,13 @@ export async function joinLine(page, name, size = "41") {
 /** Waits until the door has returned the buyer to the shop. Both pages have the same heading. */
 export const getsTurn = (page) => button(page, /^Order for/).waitFor();
 
+/** Answers the question of an action that cannot be undone. */
+export async function confirm(page, name) {
+  await button(page, name).click();
+  await sees(page, /\?$/);
+  await button(page, name).click();
+}
+
 export async function order(page) {
   await button(page, /^Order for/).click();
   await sees(page, /^Yours until/);

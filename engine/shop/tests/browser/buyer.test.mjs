@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 import {
   button, choose, figure, inspect, openShop, reads, sees,
 } from "../../../tests/browser/visitor.mjs";
-import { charge, getsTurn, joinLine, order, pay, seesOrder } from "./buyer.mjs";
+import { charge, confirm, getsTurn, joinLine, order, pay, seesOrder } from "./buyer.mjs";
 import { startPostgres } from "./postgres.mjs";
 import { DEADLINE_MS, launchBrowser, waitUntil } from "../../../tests/browser/programs.mjs";
 import { startShop } from "./shop.mjs";
@@ -170,10 +170,13 @@ describe("a shop on localhost", () => {
     await seesOrder(oldTab, 518);
     await inspect(page, "14-cart-paid");
     await button(page, "Return the order").click();
+    await inspect(page, "15-question");
+    await button(page, "Keep the order").click();
+    await confirm(page, "Return the order");
     await reloadAndSee(page, "We have your return");
     assert.deepEqual(await units(SKUS[2]), { free: 20, held: 0, sold: 0 });
     await button(page, "Join the line again").click();
-    await button(page, "Give up my turn").click();
+    await confirm(page, "Give up my turn");
     await sees(page, "Hello, Al");
   });
 
@@ -194,7 +197,7 @@ describe("a shop on localhost", () => {
     for (const tab of [first, second]) await sees(tab, /^Yours until/);
     await assertMoved(start, { held: 1 });
 
-    await button(second, "Give it back").click();
+    await confirm(second, "Give it back");
     for (const tab of [first, second]) await sees(tab, "Your order is cancelled");
     await assertMoved(start, {});
   });
@@ -256,7 +259,7 @@ describe("a shop on localhost", () => {
     await sees(page, /^Yours until/);
     await page.locator("#connection:empty").waitFor({ state: "attached" });
     await assertMoved(start, { held: 1 });
-    await button(page, "Give it back").click();
+    await confirm(page, "Give it back");
     await sees(page, "Your order is cancelled");
   });
 
@@ -319,7 +322,7 @@ describe("a shop on localhost", () => {
     await button(page, "Try again").waitFor();
     buyer = { state: "passed" };
     await page.reload();
-    await sees(page, "Your turn has passed");
+    await sees(page, "The time to order has run out");
   });
 
   it("tells a waiting buyer that a size is reserved, and then sold out", LIMIT, async (test) => {
@@ -349,6 +352,34 @@ describe("a shop on localhost", () => {
     await sluice("drop", "end", "drop", "--yes");
     await sees(loser, "The sale has closed");
     await loser.locator('#stock:text-is("Closed")').waitFor();
+  });
+});
+
+describe("a shop with short turns", () => {
+  useShop(() => ["--socks", "1"]);
+
+  it("keeps the place of a buyer who comes back, and shows a pause", LIMIT, async (test) => {
+    const page = await openShop(test, browser, shop);
+    await joinLine(page, "Una");
+    await sees(page, "The sale opens soon");
+    await page.goto(shop.url);
+    await sees(page, "You are in the line");
+    await inspect(page, "16-in-line");
+    await changeDrop({ ticket_time: "5s" });
+    await button(page, "Back to the line").click();
+    await openSale();
+    await getsTurn(page);
+    await sees(page, "The time to order has run out");
+    await changeDrop({ ticket_time: "10m" });
+    await button(page, "Back to the line").click();
+    await getsTurn(page);
+    assert.equal(JSON.parse(await sluice("room", "show", "drop", "--json")).late_joins, 0);
+
+    await sluice("drop", "pause", "drop", "--message", "Back at eight");
+    await reads(page, "The sale is paused. Back at eight");
+    await button(page, /^Order for/).click();
+    await sees(page, "The sale is paused");
+    await reads(page, "Back at eight");
   });
 });
 

@@ -24,6 +24,8 @@ export function startPostgres() {
   }
   const start = () => run("pg_ctl", "start", "-l", "log", "-o", `-h '' -k ${folder}`);
   const crash = () => run("pg_ctl", "stop", "--mode", "immediate");
+  const query = (text) =>
+    String(execFileSync(join(VERSIONS, `${version}/bin/psql`), ["-h", folder, "-U", "shop", "-Atc", text, "postgres"]));
   function remove() {
     process.off("exit", remove);
     if (existsSync(join(data, "postmaster.pid"))) crash();
@@ -33,5 +35,5 @@ export function startPostgres() {
   process.on("exit", remove);
   run("initdb", "--no-sync", "--auth", "trust", "--username", "shop");
   start();
-  return { url: `postgres://shop@${encodeURIComponent(folder)}/postgres`, start, crash, remove };
+  return { url: `postgres://shop@${encodeURIComponent(folder)}/postgres`, start, crash, remove, query };
 }

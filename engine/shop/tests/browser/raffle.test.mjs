@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { DEADLINE_MS, launchBrowser, waitUntil } from "../../../tests/browser/programs.mjs";
 import { button, choose, figure, inspect, openShop, sees } from "../../../tests/browser/visitor.mjs";
-import { pay, seesOrder } from "./buyer.mjs";
+import { confirm, pay, seesOrder } from "./buyer.mjs";
 import { startShop } from "./shop.mjs";
 
 const LIMIT = { timeout: 3 * DEADLINE_MS };
@@ -55,13 +55,13 @@ it("draws an absent winner, and passes a declined and a returned pair down the l
   const dee = await enter(test, "Dee", "41", "Join the waiting list");
   assert.equal(await figure(dee, "Ahead of you"), "2");
   await inspect(dee, "raffle-waiting-list");
-  await button(cy, "Withdraw").click();
+  await confirm(cy, "Withdraw");
   await button(cy, "Join the waiting list").waitFor();
 
-  await button(winner, "Give it back").click();
+  await confirm(winner, "Give it back");
   await pay(second);
   await seesOrder(second);
-  await button(second, "Return the order").click();
+  await confirm(second, "Return the order");
   await pay(dee);
   await seesOrder(dee);
   const { free, held, sold } = JSON.parse(await sluice("product show HERON-ONE-41 --json"));

@@ -17,7 +17,7 @@ use crate::drops::{
     waiting, winners,
 };
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::products::{listing, released, sheet, shelves, stock, titles};
+use crate::products::{listing, sheet, shelves, stock, titles};
 use crate::{bans, payments, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
@@ -106,7 +106,6 @@ calls! {
 
     "products": any_staff => listing::list,
     "stock": any_staff => listing::read,
-    "product": staff_or_watcher => released::product,
     "rates": watcher => rates::list,
 
     "prepare-stock": warehouse => stock::prepare,

@@ -8,7 +8,7 @@ use sluice_client::Error;
 use sluice_client::outcome::Outcome;
 use sluice_drop::DropError;
 
-use crate::wording::without_commands;
+use crate::wording::{without_commands, without_keys};
 
 pub(crate) type ConsoleResult<T> = Result<T, ConsoleError>;
 
@@ -46,6 +46,11 @@ impl ConsoleError {
     /// The ledger has forgotten the id of a change, so a repeat cannot tell its outcome.
     pub(crate) fn forgotten(message: impl Display) -> Self {
         Self::new(410, "forgotten", message.to_string())
+    }
+
+    /// The state is not the one that the page has shown. Nothing was done.
+    pub(crate) fn outdated(message: impl Display) -> Self {
+        Self::new(412, "outdated", message.to_string())
     }
 
     /// A change may have been made, in whole or in part.
@@ -93,7 +98,7 @@ impl From<Error> for ConsoleError {
 impl From<DropError> for ConsoleError {
     fn from(error: DropError) -> Self {
         match error {
-            DropError::File { message, .. } => Self::invalid(message),
+            DropError::File { message, .. } => Self::invalid(without_keys(&message)),
             DropError::Refused(why) => Self::refused(without_commands(&why)),
             DropError::Cluster(error) => error.into(),
         }

@@ -4,7 +4,7 @@
 //! From the lowest layer to the highest:
 //!
 //! - `error`: why a call has failed; `wording`: the words of the command line, for a page
-//! - `priority`: how its threads yield to a sale
+//! - `priority`: how its threads yield to a sale; `state`: on sale, paused or over
 //! - `index`: the names that support searches, and the sales of each product over time
 //! - `titles`: a copy of the titles of products; `stage`: runs a rehearsal
 //! - `desk`: what one call may use, and the audit log
@@ -35,6 +35,7 @@ mod rates;
 mod service;
 mod session;
 mod stage;
+mod state;
 mod titles;
 mod wording;
 

@@ -185,6 +185,7 @@ async fn run(
         rehearsals,
         account,
         index,
+        node: &parts.node,
         ban_reasons: &parts.node.ban_reasons,
         metrics: parts.node.metrics(),
         published: parts.node.published(),

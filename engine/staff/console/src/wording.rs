@@ -21,6 +21,21 @@ pub(crate) fn without_commands(text: &str) -> String {
     kept.join(" ")
 }
 
+/// Writes the keys of a file, such as `closes` and `keep_back`, as words of the editor.
+pub(crate) fn without_keys(text: &str) -> String {
+    let word = |(nth, part): (usize, &str)| match part {
+        _ if nth % 2 == 0 => part.to_owned(),
+        "opens" => "the start".to_owned(),
+        "closes" => "the end".to_owned(),
+        _ if part.bytes().all(|it| it.is_ascii_lowercase() || it == b'_') => part.replace('_', " "),
+        _ => format!("`{part}`"),
+    };
+    match text.matches('`').count() % 2 {
+        0 => text.split('`').enumerate().map(word).collect(),
+        _ => text.to_owned(),
+    }
+}
+
 /// Doubts as a page shows them. Each gets a box, which the person must tick.
 pub(crate) fn shown_doubts(doubts: Vec<Doubt>) -> Vec<Doubt> {
     doubts.into_iter().map(|it| Doubt { text: without_commands(&it.text), ..it }).collect()
@@ -57,5 +72,11 @@ mod tests {
         ] {
             assert_eq!(without_commands(text), shown);
         }
+    }
+
+    #[test]
+    fn a_key_becomes_words() {
+        let shown = without_keys("`keep_back` needs `closes`, not `A_1`");
+        assert_eq!(shown, "keep back needs the end, not `A_1`");
     }
 }

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
   HOSTILE, applyFile, button, confirm, dialog, field, fillIn, hold, inspect, moreSettings, link, openTab,
   page, paid, passNight, pay, sees, shop, sku, testSteps, visit,
@@ -98,14 +97,13 @@ testSteps("the drops of the console", {
     await sees("Scheduled");
 
     await button("Save the drop", other).click();
-    await sees("Somebody has changed this drop since you opened it", other);
+    await sees("summer has changed since you opened it", other);
     await inspect("conflict", other);
     assert.equal(Number((await shop("GET", `products/${sku(1)}`)).free), 2);
-    await button("Load their version", other).click();
-    await waitUntil(
-      "it is loaded",
-      async () => (await field("Minutes to pay", other).inputValue()) === "20",
-    );
+    await save(other);
+    assert.equal(Number((await shop("GET", `products/${sku(1)}`)).free), 77);
+    await link("Edit", other).click();
+    assert.equal(await field("Minutes to pay", other).inputValue(), "20");
     await other.close();
   },
 
@@ -169,8 +167,7 @@ testSteps("the drops of the console", {
     await link("Repeat").click();
     assert.equal(await field("Name").inputValue(), "summer-2");
     await moreSettings();
-    const days = (Date.parse(`${await field("Start").inputValue()}Z`) - (await opening())) / 864e5;
-    assert.equal(Math.round(days), 7);
+    assert.equal(await field("Start").inputValue(), "2097-12-09T21:00");
     for (const [label, text] of Object.entries({
       Start: "2098-01-01T00:00", End: "2098-02-01T00:00", "Time slots": "10:00-12:00, 20:00-21:00",
       "Quota of each product": "10", "Share of the presale": "30%",

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
-  applyFile, button, change, dialog, field, hold, holdCart, inspect, link, orderOf, page, pay,
+  applyFile, banStranger, button, change, dialog, field, hold, holdCart, inspect, link, orderOf, page, pay,
   refusal, sees, shop, sluice, testSteps, visit,
 } from "./staff.mjs";
 
@@ -18,7 +18,7 @@ const sku = (n) => `SNK-AIR-${String(n).padStart(4, "0")}-${["BLK", "WHT", "RED"
 const product = (name) => `products/${encodeURIComponent(name)}`;
 const listed = () => page.locator(".page a").allTextContents();
 const banned = async () => (await shop("GET", "bans")).bans.map((ban) => ban.user).sort();
-const ban = (Customer) => change("Ban a customer", { Customer }, "is banned");
+const ban = (name) => banStranger(name).then(() => dialog().waitFor({ state: "detached" }));
 const hasTitle = (name) => page.getByRole("heading", { name, exact: true, level: 1 }).waitFor();
 
 async function fill() {
@@ -155,7 +155,9 @@ testSteps("the console with 5,000 products", {
 
   async "bans customers by their exact names, and lists them"() {
     await link("Bans").click();
-    await refusal("Ban a customer", { Customer: "x".repeat(129) }, /128/);
+    await banStranger("x".repeat(129));
+    await sees("128", dialog().locator("footer"));
+    await button("Cancel", dialog()).click();
     for (const name of [" 7", "..", "18446744073709551615"]) {
       await ban(name);
       assert.deepEqual(await banned(), [name]);

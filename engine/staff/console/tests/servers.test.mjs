@@ -9,7 +9,7 @@ import { it } from "node:test";
 import { startShop } from "../../../shop/tests/browser/shop.mjs";
 import { DEADLINE_MS, startDoor, startNode, waitUntil } from "../../../tests/browser/programs.mjs";
 import {
-  button, change, dialog, field, inspect, link, page, refusal, runSteps, sees, visit,
+  banStranger, button, change, dialog, field, inspect, link, page, refusal, runSteps, sees, visit,
 } from "./staff.mjs";
 
 const FLAGS = [
@@ -310,7 +310,7 @@ it("each account gets the pages of its roles", LIMIT, async (test) => {
       await signIn(watcher);
       await link("Products").click();
       await sees("There is no product yet.");
-      assert.deepEqual(await sections(), ["Products", "Customers", "Servers"]);
+      assert.deepEqual(await sections(), ["Products", "Customers", "Books", "Servers"]);
       await visit("customer", { name: "7" });
       await sees("You need the role support");
       assert.equal(await page.locator("main button:visible").count(), 0);
@@ -320,7 +320,8 @@ it("each account gets the pages of its roles", LIMIT, async (test) => {
     async "an operator makes changes, and only the tab keeps the token"() {
       await signIn(operator);
       await link("Bans").click();
-      await change("Ban a customer", { Customer: "7" }, "is banned");
+      await banStranger("7");
+      await sees("is banned");
       const kept = await page.evaluate(() => [Object.values(sessionStorage), localStorage.length]);
       assert.deepEqual(kept, [[operator], 0]);
     },

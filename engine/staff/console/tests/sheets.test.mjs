@@ -118,12 +118,12 @@ testSteps("the sheets of the console", {
     await button("Save the stock").click();
     await sees("The count is entered.");
     assert.deepEqual([await free(PRODUCTS), await free(1997)], [7, 31]);
-    for (const [note, effect] of [["DN-18", "Adds 5 units."], ["dn-18", "No units change."]]) {
+    for (const [note, effect, end] of [["DN-18", "Adds 5 units.", "Save the stock"], ["dn-18", "Entered before", "Close"]]) {
       await upload(`SKU,Delivered\n${sku(PRODUCTS)},5`);
       await field("Number of the delivery note", dialog()).fill(note);
       await button("Take 1 product").click();
       await sees(effect);
-      await button("Save the stock").click();
+      await button(end).click();
       await dialog().waitFor({ state: "detached" });
     }
     assert.equal(await free(PRODUCTS), 12);

@@ -28,6 +28,11 @@ const CLIPPED = `[...document.querySelectorAll("html, dialog, dialog .content, .
   .filter((it) => it.scrollWidth > it.clientWidth)
   .map((it) => "clipped: " + it.tagName + " " + it.innerText.slice(0, 60))`;
 
+/** No field may reach into the next cell of its table. */
+const OVERLAPS = `[...document.querySelectorAll("td input")]
+  .filter((it) => it.getBoundingClientRect().right > it.closest("td").getBoundingClientRect().right + 1)
+  .map((it) => "overlaps: " + it.ariaLabel)`;
+
 export const HOSTILE = `=1+1<img src=x onerror=alert(1)>"\u202e`;
 export const HOSTILE_SHOWN = `=1+1<img src=x onerror=alert(1)>"\\u{202e}`;
 
@@ -67,8 +72,8 @@ export async function inspect(name, where = page) {
     await where.emulateMedia({ colorScheme });
     const title = `${name}-${device}`;
     if (folder) await where.screenshot({ path: join(folder, `console-${title}.png`), fullPage });
-    const faults = [...(await where.evaluate(CLIPPED)), ...(await where.evaluate(VIOLATIONS))];
-    errors.push(...faults.map((fault) => `${title}: ${fault}`));
+    for (const check of [CLIPPED, OVERLAPS, VIOLATIONS])
+      errors.push(...(await where.evaluate(check)).map((fault) => `${title}: ${fault}`));
   }
 }
 
@@ -184,6 +189,15 @@ export async function change(opener, fields, result) {
   await submit(opener, fields);
   assert.deepEqual(await dialog().allTextContents(), []);
   await sees(result);
+}
+
+/** Bans a name that Sluice does not know. */
+export async function banStranger(name) {
+  await button("Ban a customer").click();
+  await field("Customer", dialog()).fill(name);
+  await button("Ban the customer").click();
+  await field("Ban exactly this name").check();
+  await button("Ban the customer").click();
 }
 
 export async function refusal(opener, fields, reason) {

@@ -5,17 +5,18 @@ import { ask } from "./dialog.js";
 import { moment } from "./format.js";
 import { ban, unban } from "./help.js";
 import { pager } from "./pager.js";
-import { customerAddress } from "./search.js";
-import { button, field, fill, h, heading, link, note, textInput, toast } from "./view.js";
+import { customerAddress, find } from "./search.js";
+import { banner, button, choice, field, fill, h, heading, link, note, textInput, toast } from "./view.js";
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
 export async function bansPage(root, { session }) {
   /** The clock of this computer may be wrong, so the end of a ban follows that of Sluice. */
   let clockErrorMs = 0;
 
-  /** @param {import("./help.js").Help} help */
-  function confirm({ change, done, ...question }) {
+  /** @param {import("./help.js").Help} help @param {() => Promise<boolean>} isSure */
+  function confirm({ change, done, ...question }, isSure = async () => true) {
     async function act() {
+      if (!(await isSure())) return false;
       await call("help", change());
       await list.reload();
       toast(done);
@@ -27,9 +28,26 @@ export async function bansPage(root, { session }) {
     const story = { now_ms: Date.now() - clockErrorMs };
     const help = ban({ session, customer: "a customer", story });
     const customer = textInput({ required: true });
-    const hint = "Copy the name from your shop. Each capital and each blank counts.";
-    const content = [field("Customer", customer, hint), h("div", { class: "stack" }, help.content)];
-    confirm({ ...help, content, change: () => ({ ...help.change(), customer: customer.value }) });
+    const question = h("div", { role: "alert" });
+    customer.addEventListener("input", () => fill(question));
+
+    /** A ban of another spelling would let the customer go on buying. */
+    async function isSure() {
+      if (question.hasChildNodes()) return true;
+      const { customers, forgotten } = await find(customer.value);
+      if (customers.names.includes(customer.value)) return true;
+      const known = customers.names.find((it) => it.toLowerCase() === customer.value.trim().toLowerCase());
+      customer.value = forgotten ?? known ?? customer.value;
+      if (forgotten !== null) return true;
+      const anyway = choice("Ban exactly this name", h("input", { type: "checkbox", required: true }));
+      fill(question, known
+        ? banner("warn", `Do you mean ${known}?`, h("p", {}, "Sluice knows the customer with this spelling. Confirm again to ban this name."))
+        : banner("warn", "Sluice knows nobody with this name", h("p", {}, "Each capital and each blank counts. Copy the name from your shop."), anyway));
+      return false;
+    }
+
+    const content = [field("Customer", customer), question, h("div", { class: "stack" }, help.content)];
+    confirm({ ...help, content, change: () => ({ ...help.change(), customer: customer.value }) }, isSure);
   }
 
   /** @param {import("./replies.js").BannedCustomer} banned */

@@ -5,7 +5,7 @@ import { moment, plural, sentence } from "./format.js";
 import { banButton, forgetButton, orderButtons, staffOrderButton } from "./help.js";
 import { pagedRows, placeOf } from "./pager.js";
 import { paymentsCard } from "./payments.js";
-import { customerAddress, find, orderAddress, productAddress } from "./search.js";
+import { customerAddress, find, forgottenAddress, orderAddress, productAddress, skuInput } from "./search.js";
 import { titled } from "./titles.js";
 import {
   badge,
@@ -19,7 +19,6 @@ import {
   link,
   name,
   note,
-  textInput,
   toast,
 } from "./view.js";
 
@@ -61,7 +60,7 @@ export async function orderPage(root, visit) {
 }
 
 /** @param {HTMLElement} root @param {Visit} visit @param {string} customer @param {string} [marked] */
-async function showCustomer(root, { session }, customer, marked) {
+async function showCustomer(root, { session, query }, customer, marked) {
   const top = h("div", { class: "stack" });
   const past = h("div", { class: "stack" });
   const question = purchaseQuestion(customer);
@@ -72,7 +71,12 @@ async function showCustomer(root, { session }, customer, marked) {
 
   async function load() {
     const story = await call("customer", { customer });
-    const desk = { session, customer, story, reload: () => load().then(question.askAgain) };
+    // The name must leave the heading, the address and the history of the browser.
+    const leaveName = () => location.replace(forgottenAddress(story.number));
+    if (story.is_forgotten) leaveName();
+    const reload = async (isForgotten = false) => (isForgotten ? leaveName() : load().then(question.askAgain));
+    const desk = { session, customer, story, reload };
+    const isForgotten = query.has("forgotten");
     const lists = [story.orders, story.payments, story.moved_carts, story.waiting, story.waiting_carts, story.refusals];
     const isUnknown = !story.ban && lists.every((list) => list.length === 0);
     const state = story.ban !== null && badge("bad", "Banned");
@@ -83,12 +87,13 @@ async function showCustomer(root, { session }, customer, marked) {
         session.may_support && [
           session.may_operate && !isKey && staffOrderButton(desk),
           banButton(desk),
-          !isKey && forgetButton(desk),
+          !isKey && !isForgotten && forgetButton(desk),
         ],
       ),
       !session.may_support && note("You need the role support to see a ban, or to make changes."),
+      isForgotten && banner("info", "This customer is forgotten", h("p", {}, "Sluice keeps the orders under this number, without the name.")),
       story.ban && banner("bad", "Banned", h("p", {}, story.ban)),
-      isUnknown && banner("warn", "Nothing is known under exactly this name", h("p", {}, SPELLING)),
+      isUnknown && !isForgotten && banner("warn", "Nothing is known under exactly this name", h("p", {}, SPELLING)),
     );
     /** @param {ToldOrder} order */
     const item = (order) =>
@@ -200,8 +205,7 @@ function verdictOf({ can_buy, unchecked_keys }, units) {
 
 /** @param {string} customer */
 function purchaseQuestion(customer) {
-  const product = textInput({ required: true, list: "skus", placeholder: "SKU", maxlength: 128 });
-  const skus = h("datalist", { id: "skus" });
+  const { input: product, list: skus } = skuInput();
   const quantity = h("input", { type: "number", value: 1, min: 1, max: 1_000_000, required: true });
   const tier = h("input", { type: "number", min: 0, max: 255, placeholder: "None" });
   const answer = h("div", { role: "status" });
@@ -249,13 +253,6 @@ function purchaseQuestion(customer) {
     }
   }
 
-  product.addEventListener("input", async () => {
-    const found = await find(product.value).catch(() => null);
-    fill(
-      skus,
-      found?.products.names.map((value) => h("option", { value })),
-    );
-  });
   const check = h("button", { class: "primary" }, "Check");
   const form = h(
     "form",

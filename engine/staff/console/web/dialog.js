@@ -2,7 +2,7 @@
 
 import { CallError } from "./api.js";
 import { sentence } from "./format.js";
-import { banner, button, buttons, fill, h } from "./view.js";
+import { banner, button, buttons, fill, h, toast } from "./view.js";
 
 /**
  * `act` makes the change. The dialog closes when it succeeds, unless it returns `false`.
@@ -27,19 +27,22 @@ export function ask({ title, content, confirm, act, cancel = "Cancel", isDangero
     const label = submit.textContent;
     fill(failure);
     fill(submit, "Working…");
-    submit.disabled = back.disabled = true;
+    submit.disabled = true;
     try {
-      if ((await act()) !== false) dialog.close("done");
+      if ((await act()) !== false) {
+        if (dialog.open) dialog.close("done");
+        else toast(`Done: ${title}`);
+      }
     } catch (error) {
       const isUnknown = error instanceof CallError && [0, 503].includes(error.status);
       const verdict = isUnknown ? "The result is unknown. It is safe to try again." : "Not done";
+      // The person must see the result of a change, also after closing its dialog.
+      if (!dialog.open) tell(`${title} ${verdict}`, error);
       fill(failure, banner(isUnknown ? "warn" : "bad", verdict, h("p", {}, sentence(error))));
     }
     fill(submit, label);
-    submit.disabled = back.disabled = false;
+    submit.disabled = false;
   });
-  // The person must see the result of a change that is on its way.
-  dialog.addEventListener("cancel", (event) => back.disabled && event.preventDefault());
   /** @type {Promise<boolean>} */
   const closed = new Promise((resolve) => {
     dialog.addEventListener("close", () => {

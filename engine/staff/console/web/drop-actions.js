@@ -2,15 +2,17 @@
 
 import { call, zone } from "./api.js";
 import { ask, tell } from "./dialog.js";
+import { hasEnded } from "./drop-list.js";
 import { fromInput, isFuture, loadDrop, moveStart, toInput } from "./form.js";
 import { moment, plural } from "./format.js";
 import { review } from "./plan.js";
-import { address, banner, button, buttonLink, choice, field, h, textInput, toast } from "./view.js";
+import { address, banner, button, buttonLink, choice, field, fill, h, textInput, toast } from "./view.js";
 
 /**
- * `input` reads the fields of `content`.
+ * `input` reads the fields of `content`. `facts` says what the drop has when the dialog opens.
  * @typedef {{
  *   action: string, verb: string, confirm?: string, effect: string, done: string,
+ *   title?: string, facts?: (drop: Drop) => string,
  *   content?: import("./view.js").Part[], input?: () => object, isDangerous?: boolean,
  * }} Steering
  * @typedef {import("./drop-list.js").Drop} Drop
@@ -34,6 +36,8 @@ const END = {
   action: "end",
   verb: "End",
   effect: `The drop takes no more orders, and the waiting room closes. Customers can still pay for their carts. ${OWN_TERMS}`,
+  facts: ({ left, held }) =>
+    `${left === null ? "The rest of its stock goes" : `Up to ${plural(left, "unit")} go`} back for later sales, and so does whatever is not paid of the ${plural(held, "held unit")}.`,
   done: "The drop has ended.",
   isDangerous: true,
 };
@@ -52,21 +56,22 @@ const CALL_OFF = {
 export function actionsOf(drop, refresh) {
   const { sale, state, is_drop, has_slots, opens_ms } = drop;
   const steer = (/** @type {Steering} */ steering) => steeringButton(drop, steering, refresh);
-  const isWaiting = state === "scheduled" || state === "unscheduled";
-  const mayPostpone = is_drop && opens_ms !== null && (state === "scheduled" || state === "paused");
+  const isWaiting = ["unscheduled", "scheduled", "presale"].includes(state);
+  const mayPostpone = is_drop && opens_ms !== null && (isWaiting || state === "paused");
   const postponeAll = () =>
     postponeByForm(drop, refresh).catch((error) => tell("The drop cannot be postponed", error));
+  const startAll = () => startByForm(drop, refresh).catch((error) => tell("The drop cannot be started", error));
   return [
-    is_drop && !drop.is_called_off && (state !== "ended" || drop.held > 0) && steer(CALL_OFF),
-    state !== "ended" && steer(END),
-    state === "paused" ? steer(RESUME) : state !== "ended" && steer(pause(drop)),
+    is_drop && state !== "called_off" && (state !== "ended" || drop.held > 0) && steer(CALL_OFF),
+    !hasEnded(drop) && steer(END),
+    state === "paused" ? steer(RESUME) : !hasEnded(drop) && steer(pause(drop)),
     is_drop && isWaiting && !drop.trial && steer(trial()),
     // Without a start, no slot is the next one.
-    isWaiting && !(has_slots && opens_ms === null) && steer(earlyStart(drop)),
+    isWaiting && (has_slots && opens_ms === null ? button("Start now", startAll) : steer(earlyStart(drop))),
     mayPostpone && steer(postponement(drop, opens_ms)),
     mayPostpone && has_slots && button("Postpone", postponeAll),
     is_drop && buttonLink("Repeat", address("copy", { sale })),
-    is_drop && !drop.is_called_off && buttonLink("Edit", address("edit", { sale }), "primary"),
+    is_drop && state !== "called_off" && buttonLink("Edit", address("edit", { sale }), "primary"),
   ];
 }
 
@@ -81,6 +86,7 @@ export function trialBanner(drop, soldInTrials, refresh) {
   const steering = {
     action: "end_trial",
     verb,
+    title: drop.trial ? "End the trial, and return its units" : verb,
     confirm: verb,
     effect:
       "Unpaid carts of testers are cancelled. Your order system gets each return as an event, and Sluice refunds nothing.",
@@ -115,9 +121,14 @@ function steeringButton({ sale, revision, slot_ms }, steering, refresh) {
       );
     else toast(steering.done + (returned ? ` ${plural(returned, "unit")} came back.` : ""));
   }
-  const content = [h("p", {}, steering.effect), ...(steering.content ?? [])];
-  const open = () =>
-    ask({ title: `${sale}: ${verb.toLowerCase()}?`, content, confirm, act, isDangerous });
+  async function open() {
+    const facts = h("p", {});
+    const content = [h("p", {}, steering.effect), facts, ...(steering.content ?? [])];
+    ask({ title: `${sale}: ${(steering.title ?? verb).toLowerCase()}?`, content, confirm, act, isDangerous });
+    // A failure shows when the dialog is sent.
+    const results = steering.facts && (await call("results", { sale, limit: 0 }).catch(() => null));
+    if (results) fill(facts, steering.facts?.(results.drop));
+  }
   return button(verb, open, isDangerous ? "danger" : "");
 }
 
@@ -210,7 +221,8 @@ function postponement(drop, opensMs) {
 /** Postpones all slots of a drop. @param {Drop} drop @param {Refresh} refresh */
 async function postponeByForm(drop, refresh) {
   const { sale } = drop;
-  const { form, revision } = await loadDrop(sale);
+  const { form } = await loadDrop({ sale });
+  const origin = { source: { sale }, form: structuredClone(form) };
   const value = toInput(form.opens, form.time_zone);
   const start = h("input", { type: "datetime-local", required: true, value });
   const movesEnd = isFuture(form.opens, form.time_zone);
@@ -224,5 +236,12 @@ async function postponeByForm(drop, refresh) {
   });
   if (!(await dialog.closed)) return;
   moveStart(form, fromInput(start.value), { movesEnd });
-  if ((await review({ form, loaded: revision, restocked: [] })) !== "back") await refresh();
+  if ((await review({ origin, form })) === "saved") await refresh();
+}
+
+/** Lets the slots of a drop without a start begin. @param {Drop} drop @param {Refresh} refresh */
+async function startByForm({ sale, now_ms }, refresh) {
+  const { form } = await loadDrop({ sale });
+  const opens = fromInput(toInput(new Date(now_ms).toISOString(), form.time_zone));
+  if ((await review({ origin: { source: { sale }, form }, form: { ...form, opens } })) === "saved") await refresh();
 }

@@ -1,6 +1,7 @@
 // The check of a drop on its page. It reads all drops, so it runs less often than the figures.
 
 import { call } from "./api.js";
+import { hasEnded } from "./drop-list.js";
 import { ask } from "./dialog.js";
 import { plural } from "./format.js";
 import { problemList } from "./problems.js";
@@ -25,7 +26,7 @@ export function dropCheck(sale, session) {
   async function follow(drop) {
     const facts = JSON.stringify([drop.revision, drop.state, drop.binds]);
     if (facts === checked && performance.now() < dueMs) return;
-    const isChecked = drop.is_drop && drop.state !== "ended";
+    const isChecked = drop.is_drop && !hasEnded(drop);
     const { problems } = isChecked ? await call("check", { sale }) : { problems: [] };
     checked = facts;
     dueMs = performance.now() + INTERVAL_MS;

@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 import { count, duration, moment, sentence, some } from "./format.js";
 import { pager } from "./pager.js";
+import { badgeOf } from "./states.js";
 import {
   address,
   badge,
@@ -29,27 +30,18 @@ const ERAS = [
   ["past", "Past", "No drop has ended."],
 ];
 
-/** @type {Record<Drop["state"], [import("./view.js").Level, string]>} */
-const STATES = {
-  open: ["good", "On sale"],
-  paused: ["warn", "Paused"],
-  unscheduled: ["quiet", "Not scheduled"],
-  scheduled: ["info", "Scheduled"],
-  ended: ["quiet", "Ended"],
-};
-
 /** @param {Drop} drop */
 export const isSoldOut = (drop) =>
   drop.sold > 0 && drop.free + drop.held === 0 && !drop.is_unlimited;
 
 /** @param {Drop} drop */
+export const hasEnded = ({ state }) => state === "ended" || state === "called_off";
+
+/** @param {Drop} drop */
 export function stateBadge(drop) {
-  if (drop.is_called_off) return badge("bad", "Called off");
-  const isPresale = drop.state === "scheduled" && (drop.presale_ms ?? Infinity) <= drop.now_ms;
-  if (isPresale) return badge("good", "Presale");
   return drop.state === "open" && isSoldOut(drop)
     ? badge("info", drop.binds.some((it) => it.endsWith("quota")) ? "Quota sold" : "Sold out")
-    : badge(...STATES[drop.state]);
+    : badgeOf(drop.state);
 }
 
 /** @param {Drop} drop */
@@ -59,13 +51,14 @@ export function schedule({ state, has_slots, presale_ms, opens_ms, closes_ms, ne
   const next = next_ms === null ? "" : ` The next one starts on ${moment(next_ms)}.`;
   const presale = presale_ms === null ? "" : ` Members can buy from ${moment(presale_ms)}.`;
   const start = opens_ms ?? 0;
-  return {
+  /** @type {Partial<Record<Drop["state"], string>>} */
+  const sentences = {
     open: `${start > 0 ? `On sale since ${moment(start)}.` : ""}${end}${next}`,
     paused: `The drop takes no orders until you resume it.${start > now_ms ? ` Starts on ${moment(start)}.` : ""}${end}`,
     unscheduled: `The drop takes no orders until it has a start.${end}`,
     scheduled: `${has_slots ? "The next slot starts" : "Starts"} on ${moment(start)}, in ${duration(Math.max(60_000, start - now_ms - ((start - now_ms) % 60_000)))}.${presale}${end}`,
-    ended: `Ended on ${moment(closes_ms ?? 0)}.`,
-  }[state];
+  };
+  return sentences[state === "presale" ? "scheduled" : state] ?? `Ended on ${moment(closes_ms ?? 0)}.`;
 }
 
 /** @param {Drop} drop */

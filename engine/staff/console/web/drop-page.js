@@ -160,9 +160,9 @@ const isEarlier = ({ drop, round }) => round !== null && drop.is_over && round.s
 /** @param {Results} results */
 function freeTitle(results) {
   const { is_over, state } = results.drop;
-  if (!spansSlots(results)) return is_over ? "Quota left" : "Free";
+  if (!spansSlots(results)) return is_over ? "Not sold, and free now" : "Free";
   if (is_over) return "Left in the last slot";
-  return state === "scheduled" ? "Free in the next slot" : "Free in this slot";
+  return state === "scheduled" || state === "presale" ? "Free in the next slot" : "Free in this slot";
 }
 
 /** Whether this node has seen each payment of the drop. @param {Results} results */
@@ -172,7 +172,7 @@ const isWhole = ({ drop, course }) => (course?.paid ?? 0) >= drop.sold + drop.re
 function summary(results) {
   const { drop } = results;
   const limit = drop.limit > 0 ? `at most ${count(drop.limit)} for each customer` : undefined;
-  const free = drop.is_unlimited ? (drop.is_over ? "No quota" : "Unlimited") : count(drop.free);
+  const free = drop.left === null ? "Unlimited" : count(drop.left);
   const hasLeftUnits = drop.is_over && !hasSoldOut(results);
   return tiles([
     [

@@ -4,7 +4,8 @@ import { call } from "./api.js";
 import { placeOf, roundName, tabbedHeading } from "./drop-tabs.js";
 import { count, duration, moment } from "./format.js";
 import { pager } from "./pager.js";
-import { address, badge, card, fill, link, note, stackedTable, table } from "./view.js";
+import { badgeOf } from "./states.js";
+import { address, card, fill, link, note, stackedTable, table } from "./view.js";
 
 /** @import {RoundRow, SlotList} from "./replies.js" */
 
@@ -27,13 +28,12 @@ export async function slotsPage(root, { query }) {
 }
 
 /** @param {string} sale @param {SlotList} list */
-function begunSlots(sale, { rounds, now_ms }) {
+function begunSlots(sale, { rounds }) {
   if (rounds.length === 0) return note("No slot or trial has had customers yet.");
   const rows = rounds.map((round) => {
-    const isOpen = (round.opens_ms ?? Infinity) <= now_ms && now_ms < (round.closes_ms ?? Infinity);
     const page = link(address("drop", placeOf(sale, round)), roundName(round));
     return [
-      [page, " ", isOpen && badge("good", "Running"), moved(round)],
+      [page, " ", round.state !== "ended" && badgeOf(round.state), moved(round)],
       ...[round.sold, round.held, round.returned].map(count),
     ];
   });

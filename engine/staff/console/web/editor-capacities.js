@@ -7,14 +7,9 @@ import { button, card, field, fill, h, note, textInput } from "./view.js";
 /**
  * @param {import("./form.js").Form} form
  * @param {import("./editor-products.js").ProductEditor} products
- * @param {() => void} touch Records that the form has changed.
  */
-export function capacityEditor(form, products, touch) {
-  const entries = Object.entries(form.capacities ?? {});
-  const all = new Map(
-    entries.map(([name, it]) => [name, typeof it === "string" ? { stock: it } : it]),
-  );
-  const firstStocks = new Map([...all].map(([name, { stock }]) => [name, stock]));
+export function capacityEditor(form, products) {
+  const all = new Map(Object.entries(form.capacities ?? {}));
   const rows = h("div", { class: "stack" });
   const newName = textInput({ maxlength: 128, placeholder: "HALL" });
   const places = textInput({ inputmode: "numeric" });
@@ -26,14 +21,13 @@ export function capacityEditor(form, products, touch) {
     const remove = () => {
       all.delete(name);
       products.changeAll((product) => delete product.contains?.[name]);
-      touch();
       draw();
     };
     return h(
       "div",
       { class: "inline" },
       field(`Places of ${name}`, input),
-      button("Remove", remove, "plain"),
+      button(`Remove ${name}`, remove, "plain"),
     );
   }
 
@@ -74,7 +68,5 @@ export function capacityEditor(form, products, touch) {
       button("Add the capacity", addTyped),
     ),
   );
-  const restocked = () =>
-    [...all.keys()].filter((name) => all.get(name)?.stock !== firstStocks.get(name));
-  return { element, addTyped, restocked };
+  return { element, addTyped };
 }

@@ -1,6 +1,5 @@
 // The cards of the editor with the schedule, the limits and the waiting room.
 
-import { setZone } from "./api.js";
 import { NAME_MAX, fromInput, fromMinutes, toInput, toMinutes } from "./form.js";
 import { zoneChoices } from "./format.js";
 import { banner, card, choice, field, h, select, textInput } from "./view.js";
@@ -38,7 +37,8 @@ export function flagBox(table, key) {
 }
 
 /**
- * A field for one term of all products, also of those that are added later.
+ * A field for one term of all products, also of those that are added later. If it was empty, and is
+ * cleared again, each product gets its own value back.
  * @param {import("./editor-products.js").ProductScope} products
  * @param {string[]} path @param {string} placeholder
  * @param {(product: Product) => string | undefined} read
@@ -46,12 +46,16 @@ export function flagBox(table, key) {
  */
 export function forAll(products, path, placeholder, read, write) {
   const values = new Set(products.all().map(read));
-  const [value = read({})] = values;
+  const value = values.size === 0 ? read(products.template) : [...values][0];
   if (values.size === 1) write(products.template, value);
   const shown = values.size > 1 ? { placeholder: "Differs by product" } : { value, placeholder };
-  return bound(["each_product", ...path], shown, (text) =>
-    products.changeAll((product) => write(product, text)),
-  );
+  /** @type {Map<Product, string | undefined> | undefined} */
+  let earlier = shown.value === undefined ? undefined : new Map();
+  return bound(["each_product", ...path], shown, (text) => {
+    const own = (earlier ??= new Map(products.all().map((product) => [product, read(product)])));
+    products.changeAll((product) => write(product, text ?? own.get(product)));
+    if (text === undefined) earlier = undefined;
+  });
 }
 
 /** With the products, it has all that a plain deal needs. @param {Form} form @param {boolean} isNew */
@@ -98,7 +102,7 @@ export function slotsCard(form, isNew, schedule) {
   zones.addEventListener("change", () => {
     for (const hint of schedule.querySelectorAll(".note"))
       hint.textContent = hint.textContent?.replace(form.time_zone, zones.value) ?? "";
-    setZone((form.time_zone = zones.value));
+    form.time_zone = zones.value;
   });
   return card(
     "Title and slots",
@@ -106,7 +110,7 @@ export function slotsCard(form, isNew, schedule) {
       "div",
       { class: "fields" },
       field("Title for customers", title, "The waiting page shows it."),
-      isNew && field("Time zone", zones, "The console then shows all times in this zone."),
+      isNew && field("Time zone", zones, "The start, the end and the slots follow its clocks."),
       keepField(form),
     ),
     slotFields(form),

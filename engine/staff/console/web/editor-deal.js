@@ -6,11 +6,13 @@ import { banner, card, choice, field, h } from "./view.js";
 
 /**
  * @import {ProductEditor} from "./editor-products.js"
+ * @import {Draft} from "./editor.js"
  * @import {Form} from "./form.js"
  */
 
-/** @param {Form} form @param {ProductEditor} products @param {boolean} isNew */
-export function quotaCard(form, products, isNew) {
+/** @param {Draft} draft @param {ProductEditor} products @param {boolean} isNew */
+export function quotaCard(draft, products, isNew) {
+  const { form } = draft;
   /** @param {"quota" | "presale"} key @param {string} placeholder */
   const each = (key, placeholder) =>
     forAll(
@@ -23,14 +25,15 @@ export function quotaCard(form, products, isNew) {
   /** @param {"quota" | "presale"} key @param {string} placeholder */
   const shared = (key, placeholder) =>
     bound([key], { value: form[key], placeholder }, (text) => (form[key] = text));
-  const usual = proposedFlag(form, "usual_orders");
-  const keeps = proposedFlag(form, "keep_back");
+  const usual = proposedFlag(draft, "usual_orders");
+  const keeps = proposedFlag(draft, "keep_back");
   products.onChange = () => {
     // The shop of an existing drop may not ask for the deal.
     const isEveryday = isNew && products.addsEverydayGoods();
     usual.propose(isEveryday);
     keeps.propose(isEveryday || products.exposedUnits().length > 0);
   };
+  products.onChange();
   return card(
     "Quota",
     field(
@@ -77,15 +80,14 @@ export function earlySales(form, products) {
 
 /**
  * A box that follows the products, unless it was set from the start, or the person has chosen.
- * @param {Form} form @param {"usual_orders" | "keep_back"} key
+ * @param {Draft} draft @param {"usual_orders" | "keep_back"} key
  */
-function proposedFlag(form, key) {
+function proposedFlag({ form, chosen }, key) {
   const box = flagBox(form, key);
   box.dataset.field = JSON.stringify([key]);
-  let isChosen = box.checked;
-  box.addEventListener("change", () => (isChosen = true));
+  box.addEventListener("change", () => (chosen[key] = true));
   function propose(/** @type {boolean} */ isOn) {
-    if (isChosen) return;
+    if (chosen[key]) return;
     box.checked = isOn;
     form[key] = isOn ? "true" : undefined;
   }

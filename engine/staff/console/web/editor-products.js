@@ -1,7 +1,6 @@
 // The table of products in the editor. It shows one page at a time, because a drop can have 16,000.
 
-import { count, plural } from "./format.js";
-import { uploadButton } from "./upload.js";
+import { count, plural, sentence } from "./format.js";
 import {
   badge,
   button,
@@ -18,6 +17,7 @@ import {
 } from "./view.js";
 
 /**
+ * @typedef {import("./editor.js").Draft} Draft
  * @typedef {import("./form.js").Product} Product
  * @typedef {Pick<ProductEditor, "template" | "all" | "changeAll">} ProductScope
  */
@@ -26,7 +26,7 @@ const PAGE_LEN = 10;
 
 export class ProductEditor {
   /** @type {Product} The terms of a product that is added. */
-  template = {};
+  template;
   /** It is called when products or their units have changed. */
   onChange = () => {};
 
@@ -36,7 +36,9 @@ export class ProductEditor {
   #products;
   #stock;
   #firstSkus;
-  #touch;
+  #record;
+  /** The products that are being added, one after the other. */
+  #adding = Promise.resolve(true);
   #from = 0;
   #rows = h("div", { class: "stack" });
   #filter = textInput({
@@ -48,19 +50,17 @@ export class ProductEditor {
   #units = textInput({});
 
   /**
-   * @param {import("./form.js").Form} form
+   * @param {Draft} draft
    * @param {import("./editor-stock.js").StockEditor} stock It knows the products of the form.
-   * @param {import("./api.js").Session} session
-   * @param {() => void} touch Records that the form has changed.
+   * @param {{firstSkus: Set<string>, upload: HTMLElement, record: (source: unknown, label: string) => void}} editor
    */
-  constructor(form, stock, session, touch) {
-    const products = form.products ?? {};
-    this.#products = new Map(Object.entries(products));
+  constructor({ form, template }, stock, { firstSkus, upload, record }) {
+    this.template = template;
+    this.#products = new Map(Object.entries(form.products ?? {}));
     this.#form = form;
     this.#stock = stock;
-    this.#firstSkus = new Set(this.#products.keys());
-    for (const [sku, product] of this.#products) if (stock.isLimited(sku)) delete product.stock;
-    this.#touch = touch;
+    this.#firstSkus = firstSkus;
+    this.#record = record;
     this.#filter.addEventListener("input", (event) => {
       event.stopPropagation();
       this.#turnTo(0);
@@ -70,16 +70,13 @@ export class ProductEditor {
       input.addEventListener("keydown", (event) => {
         if (event.key !== "Enter") return;
         event.preventDefault();
-        if (input !== this.#filter && this.addTyped()) this.#sku.focus();
+        if (input !== this.#filter) add.click();
       });
     }
-    const add = button("Add the product", () => this.addTyped() && this.#sku.focus());
-    const upload = uploadButton(
-      session,
-      () => this.#products.size,
-      { reads_titles: true },
-      (file, terms) => this.#take(file, terms),
-    );
+    const add = button("Add the product", () => {
+      this.#sku.focus();
+      this.addTyped();
+    });
     this.element = card(
       "Products",
       h("div", { class: "line spread" }, upload, this.#filter),
@@ -131,12 +128,6 @@ export class ProductEditor {
     return Object.fromEntries(this.#products);
   }
 
-  /** The deliveries and the counts. Throws if one has a mistake. */
-  async stockChanges() {
-    await this.#lookUp([...this.#products.keys()].filter((sku) => !this.#stock.shelves.has(sku)));
-    return this.#stock.changes([...this.#products.keys()]);
-  }
-
   /** Whether the person has added a product that also sells outside drops. */
   addsEverydayGoods() {
     return [...this.#products.keys()].some(
@@ -159,73 +150,38 @@ export class ProductEditor {
     return drop !== this.#form.drop && drop;
   }
 
-  /** Takes the typed units from those of these products that exist. @param {string[]} skus */
-  async #lookUp(skus) {
-    await this.#stock.lookUp(skus);
-    const existing = skus.filter((sku) => this.#stock.shelves.has(sku));
-    for (const sku of existing) {
-      const product = this.#products.get(sku);
-      if (!product?.stock || product.stock === "unlimited") continue;
-      if (this.#stock.entries.get(sku)?.count === undefined) {
-        product.quota = product.stock;
-        toast(`Sluice has ${sku} already, so ${product.stock} is its quota. Its stock stays.`);
-      }
-      delete product.stock;
-    }
-    if (existing.length > 0) this.#draw();
-  }
-
-  /** Adds the product that is typed, if there is one. Returns false if it is incomplete. */
+  /** Adds the product that is typed, if there is one. Resolves to false if that has failed. */
   addTyped() {
-    const sku = this.#sku.value.trim();
-    const stock = this.#units.value.trim();
-    if (sku === "" && stock === "") return true;
+    const [sku, units] = [this.#sku.value.trim(), this.#units.value.trim()];
+    if (sku === "" && units === "") return this.#adding.then(() => true);
     if (sku === "") return refuse(this.#sku, "Enter the SKU, as your shop spells it.");
-    if (this.#products.has(sku)) return refuse(this.#sku, "The drop has this product already.");
-    this.#products.set(sku, { ...structuredClone(this.template), stock: stock || undefined });
-    this.#recognise([sku]);
-    this.#stock.entries.delete(sku);
     this.#sku.value = this.#units.value = "";
-    this.show(sku);
-    return true;
+    this.#adding = this.#adding.then(() => this.#add(sku, units || undefined)).then(
+      () => true,
+      (error) => {
+        [this.#sku.value, this.#units.value] = [sku, units];
+        return refuse(this.#sku, sentence(error));
+      },
+    );
+    return this.#adding;
   }
 
-  /** The review asks again, and reports a failure. @param {string[]} skus */
-  #recognise(skus) {
-    for (const sku of skus) this.#stock.shelves.delete(sku);
-    this.#lookUp(skus).catch(() => {});
+  /** @param {string} sku @param {string | undefined} units */
+  async #add(sku, units) {
+    if (this.#products.has(sku)) throw new Error("The drop has this product already");
+    await this.#stock.lookUp([sku]);
+    const isQuota = this.#stock.shelves.has(sku) && units !== undefined && units !== "unlimited";
+    if (isQuota) toast(`Sluice has ${sku} already, so ${units} is its quota. Its stock stays.`);
+    this.#products.set(sku, { ...structuredClone(this.template), [isQuota ? "quota" : "stock"]: units });
+    this.#stock.entries.delete(sku);
+    this.show(sku);
+    this.#record(sku, `Add ${sku}${units ? `: ${units}` : ""}`);
   }
 
   /** Turns to the page that has this product. @param {string} sku */
   show(sku) {
     this.#filter.value = "";
     this.#turnTo(Math.max(0, [...this.#products.keys()].indexOf(sku)));
-  }
-
-  /** @param {import("./replies.js").UploadedStock} file @param {import("./upload.js").Terms} terms */
-  #take({ meaning, products: rows, titles, quotas, limits }, { takenMs, isDated, deliveryId, replaces }) {
-    const uploaded = new Map(
-      rows.map(([sku, number], nth) => {
-        const product = this.#products.get(sku) ?? structuredClone(this.template);
-        product.title = titles[nth] ?? product.title;
-        product.limit = limits[nth]?.toString() ?? product.limit;
-        if (quotas[nth]) product.quota = quotas[nth] === "none" ? undefined : quotas[nth];
-        if (meaning === "delivery_column") {
-          delete product.stock;
-          this.#stock.entries.set(sku, { delivery: number, deliveryId });
-        } else if (meaning === "count_column") {
-          product.stock = number;
-          this.#stock.entries.set(sku, number === "unlimited" ? {} : { count: number, takenMs, isDated });
-        }
-        return [sku, product];
-      }),
-    );
-    // A stock file cannot name a bundle.
-    const kept = [...this.#products].filter(([, { contains }]) => !replaces || contains);
-    this.#products = new Map([...kept, ...uploaded]);
-    this.#recognise([...uploaded.keys()]);
-    this.#touch();
-    this.show("");
   }
 
   /** @param {number} row */
@@ -303,8 +259,7 @@ export class ProductEditor {
     const shelf = this.#stock.shelves.get(sku);
     if (shelf) return shelf.unsold === null ? "unlimited" : count(shelf.unsold);
     const entry = this.#stock.entries.get(sku);
-    const units = entry?.count ?? entry?.delivery;
-    return units && count(Number(units));
+    return entry?.count || entry?.notes ? count(Number(entry.count ?? this.#stock.added(sku))) : undefined;
   }
 
   /**
@@ -312,7 +267,7 @@ export class ProductEditor {
    * @param {string} sku @param {Product} product @param {HTMLInputElement} quota
    */
   #stockInputs(sku, product, quota) {
-    const [delivery, counted, unshipped] = this.#stock.inputs(sku);
+    const { delivery, notes, counted, unshipped } = this.#stock.inputs(sku);
     let proposed = delivery.value;
     delivery.addEventListener("input", () => {
       const isChosen = this.#form.quota || !["", proposed].includes(quota.value);
@@ -321,7 +276,7 @@ export class ProductEditor {
       product.quota = proposed || undefined;
     });
     for (const input of [delivery, counted]) input.addEventListener("input", () => this.onChange());
-    return [delivery, h("div", { class: "stack" }, counted, unshipped)];
+    return [h("div", { class: "cells" }, delivery, notes), h("div", { class: "cells" }, counted, unshipped)];
   }
 
   /** @param {string} sku @param {Product} product */
@@ -344,7 +299,6 @@ export class ProductEditor {
     const quota = input("quota", "Quota", "All");
     const remove = () => {
       this.#products.delete(sku);
-      this.#touch();
       this.#draw();
     };
     const terms = [
@@ -373,6 +327,38 @@ export class ProductEditor {
       ),
     ];
   }
+}
+
+/**
+ * The draft after an upload. The deliveries of several notes add up, and all else is replaced.
+ * @param {Draft} draft @param {Product} template @param {Map<string, unknown>} shelves
+ * @param {import("./replies.js").UploadedStock} file @param {import("./upload.js").Terms} terms
+ * @returns {Draft}
+ */
+export function withSheet(draft, template, shelves, file, { takenMs, isDated, deliveryId, replaces }) {
+  const before = new Map(Object.entries(draft.form.products ?? {}));
+  const entries = new Map(Object.entries(draft.stock.entries));
+  // A stock file cannot name a bundle.
+  const products = new Map([...before].filter(([, { contains }]) => !replaces || contains));
+  file.products.forEach(([sku, number], nth) => {
+    const product = structuredClone(before.get(sku) ?? template);
+    const entry = { ...entries.get(sku) };
+    product.title = file.titles[nth] ?? product.title;
+    product.limit = file.limits[nth]?.toString() ?? product.limit;
+    if (file.quotas[nth]) product.quota = file.quotas[nth] === "none" ? undefined : file.quotas[nth];
+    if (file.meaning === "delivery_column") {
+      const others = (entry.notes ?? []).filter(([id]) => id.toLowerCase() !== deliveryId.toLowerCase());
+      entry.notes = [...others, [deliveryId, Number(number)]];
+    } else if (file.meaning === "count_column") {
+      const isUnlimited = number === "unlimited";
+      product.stock = isUnlimited || !shelves.has(sku) ? number : undefined;
+      Object.assign(entry, { count: isUnlimited ? undefined : number, unshipped: undefined, sheet: { takenMs, isDated } });
+    }
+    products.set(sku, product);
+    entries.set(sku, entry);
+  });
+  const form = { ...draft.form, products: Object.fromEntries(products) };
+  return { ...draft, form, stock: { ...draft.stock, entries: Object.fromEntries(entries) } };
 }
 
 /** @param {string} sku @param {Product} product @param {string} capacity */

@@ -4,11 +4,20 @@
 import { CallError, call, zone } from "./api.js";
 import { bound } from "./editor-cards.js";
 import { DELIVERY_HINT } from "./stock-words.js";
-import { field, h } from "./view.js";
+import { field, fill, h, note as small } from "./view.js";
 
 /**
  * @import {ShelfFacts} from "./replies.js"
- * @typedef {{delivery?: string, deliveryId?: string, count?: string, unshipped?: string, takenMs?: number, isDated?: boolean, isTyped?: boolean}} Entry
+ */
+
+/**
+ * `delivery` is typed, and `notes` has the uploaded units by the number of their delivery note.
+ * `sheet` is the moment of an uploaded count. `note` and `countedAt` apply to what is typed.
+ * @typedef {{
+ *   delivery?: string, notes?: [string, number][], count?: string, unshipped?: string,
+ *   sheet?: {takenMs: number, isDated: boolean},
+ * }} Entry
+ * @typedef {{entries: Record<string, Entry>, note?: string, countedAt?: string}} StockDraft
  */
 
 export class StockEditor {
@@ -16,30 +25,53 @@ export class StockEditor {
   shelves = new Map();
   /** @type {Map<string, Entry>} */
   entries = new Map();
+  element = h("div", { class: "fields" });
 
-  /** These two apply to what is typed. An upload has its own. */
-  #countedAt = bound(["taken_at"], { type: "datetime-local" }, () => {});
-  #deliveryId = bound(["delivery_id"], {}, () => {});
+  /** @type {Omit<StockDraft, "entries">} */
+  #terms = {};
+  /** @type {Map<string, number | undefined>} When each count was typed. */
+  #typedMs = new Map();
   /** @type {number | undefined} */
   #countedMs;
-  #countField = field("Counted at", this.#countedAt, `In ${zone()}. Empty means when you typed the count.`);
-  #deliveryField = field("Number of the delivery note", this.#deliveryId, DELIVERY_HINT);
-  /** Each of these fields appears with the first number that needs it. */
-  element = h("div", { class: "fields" }, this.#deliveryField, this.#countField);
+  /** With this id, a delivery without a note counts once too. */
+  #ownNote = `typed-${crypto.getRandomValues(new Uint8Array(8)).reduce((text, it) => text + it.toString(16), "")}`;
 
-  constructor() {
-    this.#countField.hidden = this.#deliveryField.hidden = true;
+  /** @param {StockDraft} draft */
+  show({ entries, ...terms }) {
+    this.entries = new Map(Object.entries(entries));
+    this.#terms = terms;
+    const note = bound(["delivery_id"], { value: terms.note }, (text) => (terms.note = text));
+    const time = { type: "datetime-local", value: terms.countedAt };
+    const countedAt = bound(["taken_at"], time, (text) => (terms.countedAt = text));
+    fill(
+      this.element,
+      field("Number of the delivery note", note, DELIVERY_HINT),
+      field("Counted at", countedAt, `In ${zone()}. Empty means when you typed the count.`),
+    );
+    this.#revealFields();
+  }
+
+  /** @returns {StockDraft} */
+  toDraft() {
+    const used = [...this.entries].filter(([, entry]) => Object.values(entry).some(Boolean));
+    return { ...this.#terms, entries: Object.fromEntries(used) };
+  }
+
+  /** Each of the two fields appears with the first number that needs it. */
+  #revealFields() {
+    const all = [...this.entries.values()];
+    const [note, countedAt] = this.element.querySelectorAll("label");
+    note.hidden = !all.some((it) => it.delivery);
+    countedAt.hidden = !this.#terms.countedAt && !all.some((it) => it.count && !it.sheet);
   }
 
   /** Finds out which of these products exist, and dates the new counts. @param {string[]} products */
   async lookUp(products) {
-    const taken_at = this.#countedAt.value || undefined;
+    const taken_at = this.#terms.countedAt;
     const { shelves, taken_ms } = await call("shelves", { products, taken_at });
     for (const [sku, shelf] of shelves) this.shelves.set(sku, shelf);
     this.#countedMs = taken_at ? (taken_ms ?? undefined) : undefined;
-    for (const entry of this.entries.values()) {
-      if (entry.count !== undefined && !taken_at) entry.takenMs ??= taken_ms ?? undefined;
-    }
+    for (const [sku, ms] of this.#typedMs) if (!taken_at) this.#typedMs.set(sku, ms ?? taken_ms ?? undefined);
   }
 
   /** @param {string} sku */
@@ -49,9 +81,9 @@ export class StockEditor {
 
   /** The units that a save would add to an existing product. @param {string} sku */
   added(sku) {
-    const { delivery, count } = this.entries.get(sku) ?? {};
-    const unsold = this.shelves.get(sku)?.unsold ?? Infinity;
-    return Math.max(0, Number(delivery ?? Number(count) - unsold) || 0);
+    const { delivery, notes = [], count } = this.entries.get(sku) ?? {};
+    const delivered = notes.reduce((sum, [, units]) => sum + units, Number(delivery) || 0);
+    return delivered || Math.max(0, Number(count) - (this.shelves.get(sku)?.unsold ?? Infinity) || 0);
   }
 
   /** The fields for a delivery and for a count. @param {string} sku */
@@ -69,15 +101,16 @@ export class StockEditor {
     unshipped.placeholder = "Unshipped";
     unshipped.hidden = entry.count === undefined;
     counted.addEventListener("input", () => {
-      delete entry.takenMs;
-      entry.isTyped = true;
-      unshipped.hidden = this.#countField.hidden = false;
+      delete entry.sheet;
+      this.#typedMs.set(sku, undefined);
+      unshipped.hidden = false;
     });
     const delivery = input("delivery", "Delivery");
-    delivery.addEventListener("input", () => (this.#deliveryField.hidden &&= entry.deliveryId !== undefined));
+    for (const it of [delivery, counted]) it.addEventListener("input", () => this.#revealFields());
     // The review asks again, and reports a failure.
     counted.addEventListener("change", () => this.lookUp([]).catch(() => {}));
-    return [delivery, counted, unshipped];
+    const notes = (entry.notes ?? []).map(([id, units]) => small(`+${units} in ${id}`));
+    return { delivery, notes, counted, unshipped };
   }
 
   /** Throws if a field has a mistake. @param {string[]} products */
@@ -86,23 +119,24 @@ export class StockEditor {
     const counts = [];
     for (const product of products) {
       const entry = this.entries.get(product) ?? {};
-      const { delivery, deliveryId, count, unshipped = "0", takenMs, isTyped } = entry;
-      const text = delivery ?? count;
-      if (text === undefined) continue;
-      const path = ["products", product, delivery ? "delivery" : "count"];
-      if (delivery && count) throw new CallError(400, "Enter a delivery or a count, not both", path);
-      if (!/^\d{1,9}$/.test(text)) throw new CallError(400, "Enter only digits, such as 1200", path);
-      const units = Number(text);
-      if (count && !(/^\d{1,9}$/.test(unshipped) && Number(unshipped) <= units))
-        throw new CallError(400, "Enter how many of the counted units are sold", ["products", product, "unshipped"]);
-      const taken_ms = (isTyped && this.#countedMs) || takenMs;
-      const id = deliveryId ?? (this.#deliveryId.value.trim() || undefined);
-      const claim = {
-        is_dated: Boolean(isTyped ? this.#countedMs : entry.isDated),
-        is_net: !isTyped || entry.unshipped !== undefined,
+      const { delivery, notes = [], count, unshipped = "0", sheet } = entry;
+      const refuse = (/** @type {string} */ key, /** @type {string} */ why) => {
+        throw new CallError(400, why, ["products", product, key]);
       };
-      if (count) counts.push({ product, units: units - Number(unshipped), taken_ms, ...claim });
-      else if (units > 0 || !this.shelves.has(product)) deliveries.push({ product, units, id });
+      if (count && (delivery || notes.length > 0)) refuse("count", "Save a delivery and a count one after the other. Undo one of them");
+      for (const key of /** @type {const} */ (["delivery", "count", "unshipped"]))
+        if (!/^\d{1,9}$/.test(entry[key] ?? "0")) refuse(key, "Enter only digits, such as 1200");
+      if (count && Number(unshipped) > Number(count)) refuse("unshipped", "Enter how many of the counted units are sold");
+      const typed = Number(delivery) > 0 ? [[this.#terms.note ?? this.#ownNote, Number(delivery)]] : [];
+      for (const [id, units] of [...notes, ...typed]) deliveries.push({ product, units, id });
+      if (!count) continue;
+      counts.push({
+        product,
+        units: Number(count) - Number(unshipped),
+        taken_ms: sheet?.takenMs ?? this.#countedMs ?? this.#typedMs.get(product),
+        is_dated: sheet?.isDated ?? this.#countedMs !== undefined,
+        is_net: sheet !== undefined || entry.unshipped !== undefined,
+      });
     }
     return { deliveries, counts };
   }

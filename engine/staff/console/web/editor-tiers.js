@@ -18,8 +18,8 @@ const TERMS = [
   { key: "set_aside_for", label: "Minutes that they stay aside", empty: "To the end", isTime: true },
 ];
 
-/** @param {Form} form @param {ProductEditor} products @param {() => void} touch */
-export function tierEditor(form, products, touch) {
+/** @param {Form} form @param {ProductEditor} products */
+export function tierEditor(form, products) {
   const numbers = new Set(products.all().flatMap((product) => Object.keys(product.tiers ?? {})));
   const rows = h("div", { class: "stack" });
   const sku = textInput({ placeholder: "All products", maxlength: 128, oninput: draw });
@@ -31,7 +31,6 @@ export function tierEditor(form, products, touch) {
     const remove = () => {
       scope.changeAll((product) => setTier(product, tier, {}));
       if (scope === products) numbers.delete(tier);
-      touch();
       draw();
     };
     const title = [h("h3", {}, `Tier ${tier}`), button(`Remove tier ${tier}`, remove, "plain")];

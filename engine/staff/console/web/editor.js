@@ -1,4 +1,4 @@
-// The page on which a merchandiser creates, copies or edits a drop. It changes only its form.
+// The page on which a merchandiser creates, copies or edits a drop. It changes only its draft.
 
 import { CallError, zone } from "./api.js";
 import { tell } from "./dialog.js";
@@ -6,42 +6,51 @@ import { capacityEditor } from "./editor-capacities.js";
 import { USER_RATE, limitsCard, roomCard, scheduleCard, slotsCard } from "./editor-cards.js";
 import { earlySales, quotaCard } from "./editor-deal.js";
 import { listCard } from "./editor-list.js";
-import { ProductEditor } from "./editor-products.js";
+import { ProductEditor, withSheet } from "./editor-products.js";
+import { StepList } from "./editor-steps.js";
 import { StockEditor } from "./editor-stock.js";
 import { tierEditor } from "./editor-tiers.js";
 import { loadDrop, repeatLater } from "./form.js";
-import { sentence } from "./format.js";
+import { plural, sentence, words } from "./format.js";
 import { review } from "./plan.js";
-import { address, banner, buttonLink, fill, h, heading, note } from "./view.js";
+import { numbersOf, uploadButton } from "./upload.js";
+import { address, banner, buttonLink, card, fill, h, heading, note } from "./view.js";
 
 /**
+ * `template` has the terms of a product that is added, and `chosen` the boxes that no longer follow
+ * the products.
  * @typedef {import("./api.js").Visit} Visit
  * @typedef {import("./form.js").Form} Form
  * @typedef {{
- *   title: string, back: [string, string], form: Form, loaded: string | null,
- *   notice?: import("./view.js").Part, hasEnded?: boolean,
+ *   form: Form, stock: import("./editor-stock.js").StockDraft, template: import("./form.js").Product,
+ *   chosen: {usual_orders?: boolean, keep_back?: boolean},
  * }} Draft
+ * @typedef {{
+ *   title: string, back: [string, string], form: Form, origin?: import("./plan.js").Origin,
+ *   notice?: import("./view.js").Part, hasEnded?: boolean,
+ * }} Start
  */
 
-let isChanged = false;
+/** @type {StepList<Draft> | undefined} */
+let unsaved;
 
-export const hasUnsavedChanges = () => isChanged;
+export const hasUnsavedChanges = () => unsaved?.isEmpty === false;
 
 /** @param {HTMLElement} root @param {Visit} visit */
 export function newPage(root, visit) {
   const form = { drop: "", opens: "never", time_zone: zone(), user_rate: USER_RATE };
-  return edit(root, visit, { title: "New drop", back: ["Drops", "#drops"], form, loaded: null });
+  return edit(root, visit, { title: "New drop", back: ["Drops", "#drops"], form });
 }
 
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function editPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form, revision, has_ended } = await loadDrop(sale);
+  const { form, has_ended } = await loadDrop({ sale });
   await edit(root, visit, {
     title: `Edit ${sale}`,
     back: [sale, address("drop", { sale })],
     form,
-    loaded: revision,
+    origin: { source: { sale }, form },
     hasEnded: has_ended,
   });
 }
@@ -49,118 +58,128 @@ export async function editPage(root, visit) {
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function copyPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form } = await loadDrop(sale);
+  const source = { sale, is_copy: true };
+  const { form } = await loadDrop(source);
+  const origin = { source, form: structuredClone(form) };
   repeatLater(form);
   const effect = `It has quotas, limits and results of its own, and ${sale} stays as it is. Check its times. Both share the stock, so enter a delivery if units have arrived.`;
   const notice = banner("info", "The same drop in a later week", h("p", {}, effect));
-  await edit(root, visit, {
-    title: `Repeat ${sale}`,
-    back: [sale, address("drop", { sale })],
-    form,
-    loaded: null,
-    notice,
-  });
+  await edit(root, visit, { title: `Repeat ${sale}`, back: [sale, address("drop", { sale })], form, origin, notice });
 }
 
-/** @param {HTMLElement} root @param {Visit} visit @param {Draft} draft */
-async function edit(root, visit, draft) {
+/** @param {HTMLElement} root @param {Visit} visit @param {Start} start */
+async function edit(root, visit, start) {
+  const { form } = start;
+  const firstSkus = new Set(Object.keys(form.products ?? {}));
   const stock = new StockEditor();
-  await stock.lookUp(Object.keys(draft.form.products ?? {}));
+  await stock.lookUp([...firstSkus]);
   if (visit.left.aborted) return;
-  const { title, back, form } = draft;
-  const isEdit = draft.loaded !== null;
-  const touch = () => (isChanged = true);
-  isChanged = false;
-  visit.left.addEventListener("abort", () => (isChanged = false));
-  const products = new ProductEditor(form, stock, visit.session, touch);
-  const capacities = capacityEditor(form, products, touch);
-  const submit = h("button", { class: "primary" }, "Review and save");
-  const schedule = scheduleCard(form, !isEdit);
+  const chosen = { usual_orders: Boolean(form.usual_orders), keep_back: Boolean(form.keep_back) };
+  /** @type {StepList<Draft>} */
+  const steps = new StepList({ form, stock: { entries: {} }, template: {}, chosen });
+  unsaved = steps;
+  visit.left.addEventListener("abort", () => (unsaved = undefined));
+  const isNew = start.origin === undefined || Boolean(start.origin.source.is_copy);
+  const list = h("div", { class: "stack" });
   const hasMore = form.slots ?? form.quota ?? form.waiting_room ?? form.waiting_list ?? form.capacities;
-  const more = h(
-    "details",
-    { open: hasMore !== undefined },
-    h("summary", {}, "More settings: daily slots, limits, quotas, waiting room, raffle and members"),
-    h(
-      "div",
-      { class: "stack" },
-      slotsCard(form, !isEdit, schedule),
-      h(
-        "div",
-        { class: "columns" },
-        limitsCard(form, products),
-        h(
-          "div",
-          { class: "stack" },
-          quotaCard(form, products, !isEdit),
-          capacities.element,
-          roomCard(form),
-          listCard(form),
-        ),
-      ),
-      tierEditor(form, products, touch),
-    ),
-  );
+  const more = h("details", { open: hasMore !== undefined });
   // A browser cannot show its own complaint about a field that is folded away.
   more.addEventListener("invalid", () => (more.open = true), { capture: true });
-  const page = h(
-    "form",
-    { class: "stack", oninput: touch },
-    heading({ title, back }),
-    draft.notice,
-    schedule,
-    products.element,
-    more,
-    h(
-      "div",
-      { class: "buttons savebar" },
-      note("Nothing changes before you have reviewed it."),
-      buttonLink("Cancel", back[1]),
-      submit,
-    ),
-  );
-  const firstStart = form.opens;
+  const submit = h("button", { class: "primary" }, "Review and save");
+  const page = h("form", { class: "stack" });
+  const upload = uploadButton(visit.session, () => shown.products.all().length, { is_for_drop: true }, take);
+  let shown = draw();
+
+  function draw() {
+    const draft = steps.replay();
+    stock.show(draft.stock);
+    const products = new ProductEditor(draft, stock, { firstSkus, upload, record });
+    const capacities = capacityEditor(draft.form, products);
+    const schedule = scheduleCard(draft.form, isNew);
+    fill(more, moreSettings(draft, products, capacities.element, schedule, isNew));
+    const bar = [note("Nothing changes before you have reviewed it."), buttonLink("Cancel", start.back[1]), submit];
+    fill(page, heading(start), start.notice, schedule, products.element, more, list, h("div", { class: "buttons savebar" }, bar));
+    const read = () => ({ ...draft, form: { ...draft.form, products: products.toForm() }, stock: stock.toDraft() });
+    steps.begin(read());
+    drawSteps();
+    return { products, capacities, read };
+  }
+
+  function drawSteps() {
+    fill(list, !steps.isEmpty && card("Your changes", steps.draw(() => (shown = draw()))));
+  }
+
+  /** @param {unknown} source @param {string} label */
+  function record(source, label) {
+    steps.record(source, label, shown.read());
+    drawSteps();
+  }
+
+  /** @type {import("./upload.js").Taker} */
+  async function take(file, terms) {
+    await stock.lookUp(file.products.map(([sku]) => sku));
+    const { template } = structuredClone(shown.read());
+    const label = `${terms.fileName}: ${plural(file.products.length, "product")} ${numbersOf(file)}`;
+    steps.add(label, (draft) => withSheet(draft, template, stock.shelves, file, terms));
+    shown = draw();
+  }
+
+  async function reviewAndSave() {
+    if (!(await shown.products.addTyped()) || !shown.capacities.addTyped()) return false;
+    record(page, "Add the capacity");
+    await stock.lookUp([]);
+    const draft = shown.read().form;
+    // A drop that has ended before its start has no end in its form. A new start revives it.
+    if (start.hasEnded && draft.opens !== form.opens) draft.closes ??= "never";
+    const changes = stock.changes(Object.keys(draft.products));
+    const result = await review({ origin: start.origin, form: draft, ...changes }, earlySales(draft, shown.products), steps);
+    if (result === "undone") shown = draw();
+    return result === "undone" ? reviewAndSave() : result === "saved";
+  }
+
+  page.addEventListener("input", ({ target }) => record(target, labelOf(target)));
+  page.addEventListener("change", ({ target }) => record(target, labelOf(target)));
+  page.addEventListener("click", ({ target }) => target instanceof HTMLButtonElement && record(target, labelOf(target)));
   page.addEventListener("submit", async (event) => {
     event.preventDefault();
     for (const old of page.querySelectorAll(".mistake")) old.remove();
     for (const old of page.querySelectorAll("[aria-invalid]")) old.removeAttribute("aria-invalid");
-    if (!products.addTyped() || !capacities.addTyped()) return;
     submit.disabled = true;
-    const result = await reviewDraft(draft, products, capacities.restocked(), firstStart).catch(
-      (error) => showMistake(page, products, error),
-    );
+    const isSaved = await reviewAndSave().catch((error) => showMistake(page, shown.products, error));
     submit.disabled = false;
-    if (result !== "saved" && result !== "reload") return;
-    isChanged = false;
-    if (result === "saved") location.hash = address("drop", { sale: form.drop });
-    else if (!isEdit) location.hash = address("edit", { sale: form.drop });
-    else await editPage(root, visit).catch((error) => tell("The drop cannot be loaded", error));
+    if (!isSaved) return;
+    unsaved = undefined;
+    location.hash = address("drop", { sale: shown.read().form.drop });
   });
   fill(root, page);
 }
 
 /**
- * @param {Draft} draft @param {ProductEditor} products
- * @param {string[]} restocked @param {string | undefined} firstStart
+ * @param {Draft} draft @param {ProductEditor} products @param {HTMLElement} capacities
+ * @param {HTMLElement} schedule @param {boolean} isNew
  */
-async function reviewDraft(draft, products, restocked, firstStart) {
-  const changes = await products.stockChanges();
-  const form = wholeForm(draft, products, firstStart);
-  const edited = { form, loaded: draft.loaded, restocked, ...changes };
-  const result = await review(edited, earlySales(form, products));
-  draft.loaded = edited.loaded;
-  return result;
+function moreSettings(draft, products, capacities, schedule, isNew) {
+  const { form } = draft;
+  const right = [quotaCard(draft, products, isNew), capacities, roomCard(form), listCard(form)];
+  return [
+    h("summary", {}, "More settings: daily slots, limits, quotas, waiting room, raffle and members"),
+    h(
+      "div",
+      { class: "stack" },
+      slotsCard(form, isNew, schedule),
+      h("div", { class: "columns" }, limitsCard(form, products), h("div", { class: "stack" }, right)),
+      tierEditor(form, products),
+    ),
+  ];
 }
 
-/**
- * @param {Draft} draft @param {ProductEditor} products @param {string | undefined} firstStart
- */
-function wholeForm({ form, hasEnded }, products, firstStart) {
-  /** @type {Form} */
-  const whole = structuredClone({ ...form, products: products.toForm() });
-  // A drop that has ended before its start has no end in its form. A new start revives it.
-  if (hasEnded && form.opens !== firstStart) whole.closes ??= "never";
-  return whole;
+/** The words of a step: the name of its control, and what that says now. @param {EventTarget | null} control */
+function labelOf(control) {
+  if (!(control instanceof HTMLInputElement || control instanceof HTMLSelectElement))
+    return control instanceof HTMLElement ? (control.ariaLabel ?? control.textContent) : "";
+  const isBox = control instanceof HTMLInputElement && control.type === "checkbox";
+  const value = control.type === "datetime-local" ? control.value.replace("T", " ") : control.value;
+  return `${control.ariaLabel}: ${isBox ? (control.checked ? "yes" : "no") : value || "empty"}`;
 }
 
 /** @param {HTMLElement} page @param {ProductEditor} products @param {unknown} error */
@@ -176,11 +195,10 @@ function showMistake(page, products, error) {
   const input =
     inputAt(path) ??
     (path[0] === "products" && inputAt(["each_product", ...path.slice(2)]));
-  if (!input)
-    return tell(
-      "The drop cannot be saved yet",
-      path.length > 0 ? `${path.join(" › ")}: ${sentence(error)}` : error,
-    );
+  if (!input) {
+    const place = path[0] === "products" ? path.slice(1, 2) : path.map(words);
+    return tell("The drop cannot be saved yet", place.length > 0 ? `${place.join(" › ")}: ${sentence(error)}` : error);
+  }
   input.closest("details")?.setAttribute("open", "");
   input.setAttribute("aria-invalid", "true");
   const mistake = h("p", { class: "mistake", role: "alert" }, sentence(error));

@@ -16,8 +16,8 @@ const WEEK_MS = 7 * UNIT_MS.d;
 
 export const NAME_MAX = 32;
 
-/** @param {string} sale */
-export const loadDrop = (sale) => call("drop-form", { sale });
+/** @param {{sale: string, is_copy?: boolean}} source */
+export const loadDrop = (source) => call("drop-form", source);
 
 /**
  * The value for a field of the type `datetime-local`.

@@ -3,16 +3,19 @@
 import { call, CallError } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { duration, moment } from "./format.js";
+import { skuInput } from "./search.js";
 import { button, choice, field, h, note, select, textInput, toast } from "./view.js";
 
 /**
  * @typedef {import("./replies.js").ToldOrder} Order
  * @typedef {{
  *   session: import("./api.js").Session, customer: string,
- *   story: import("./replies.js").CustomerPage, reload: () => Promise<void>,
+ *   story: import("./replies.js").CustomerPage, reload: (isForgotten?: boolean) => Promise<void>,
  * }} Desk
- * @typedef {Omit<import("./dialog.js").Question, "act"> & {change: () => object, done: string}} Help
+ * @typedef {Omit<import("./dialog.js").Question, "act"> & {change: () => object, done: string, forgets?: boolean}} Help
  */
+
+const OUTDATED = 412;
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -59,26 +62,36 @@ export function forgetButton(desk) {
 /** @param {Desk} desk @param {string} text @param {() => Help | Promise<Help>} prepare */
 function helpButton(desk, text, prepare) {
   return button(text, async () => {
-    const reload = () => desk.reload().catch((error) => tell("The page is not current", error));
+    const reload = (isForgotten = false) => desk.reload(isForgotten).catch((error) => tell("The page is not current", error));
     const help = await Promise.resolve(prepare()).catch((error) => tell(text, error));
     if (!help) return reload();
     // A second click can come while the first one waits for the node.
     if (document.querySelector("dialog[open]")) return;
-    const { change, done, ...question } = help;
+    const { change, done, forgets, ...question } = help;
     const firstId = desk.story.return_id;
     let refusals = 0;
+    let mayBeDone = false;
     const act = async () => {
-      await call("help", change()).catch((error) => {
-        // A refusal is the outcome of its id for ever, so a corrected request needs another one.
-        if (error instanceof CallError && ![0, 503].includes(error.status)) {
-          desk.story.return_id = `${firstId}-${++refusals}`;
+      try {
+        await call("help", change());
+      } catch (error) {
+        if (!(error instanceof CallError)) throw error;
+        const isUnknown = [0, 503].includes(error.status);
+        if (error.status === OUTDATED || (mayBeDone && !isUnknown)) {
+          dialog.close();
+          tell("Look at what has happened meanwhile", error);
+          return false;
         }
+        mayBeDone ||= isUnknown;
+        // A refusal is the outcome of its id for ever, so a corrected request needs another one.
+        if (!isUnknown) desk.story.return_id = `${firstId}-${++refusals}`;
         throw error;
-      });
+      }
       // The dialog stays until the buttons behind it are the new ones.
-      await reload();
+      await reload(forgets);
     };
-    if (await ask({ ...question, act }).closed) toast(done);
+    const dialog = ask({ ...question, act });
+    if (await dialog.closed) toast(done);
     else await reload();
   });
 }
@@ -124,19 +137,23 @@ function cancellation({ order }) {
   };
 }
 
-/** Asks for units of an order. @param {Order} order @param {string} label It follows the SKU. */
+/**
+ * Asks for units of an order. At first, it has one unit of an only product, and else none.
+ * @param {Order} order @param {string} label It follows the SKU.
+ */
 function unitFields({ items }, label) {
   const open = items.filter((item) => item.returned < item.quantity);
   const inputs = open.map(({ quantity, returned }) => {
     const max = quantity - returned;
-    return h("input", { type: "number", value: max, min: 0, max, required: true });
+    return h("input", { type: "number", value: open.length === 1 ? 1 : 0, min: 0, max, required: true });
   });
   return {
-    fields: open.map(({ product }, nth) => field(`Units of ${product} ${label}`, inputs[nth])),
-    units: () =>
-      open
-        .map(({ product }, nth) => [product, inputs[nth].valueAsNumber])
-        .filter(([, number]) => number !== 0),
+    inputs,
+    fields: open.map(({ product }, nth) => field(`Units of ${product} ${label}`, inputs[nth], `The order has ${inputs[nth].max}.`)),
+    units: () => ({
+      seen: items.reduce((sum, item) => sum + item.returned, 0),
+      items: open.map(({ product }, nth) => [product, inputs[nth].valueAsNumber]).filter(([, number]) => number !== 0),
+    }),
   };
 }
 
@@ -151,12 +168,18 @@ function defaultNumber(story, old, kind) {
   return `${first.slice(0, read)}-${kind}-${story.return_id.slice(OMITTED_ID_DIGITS)}`;
 }
 
-function newItemFields() {
-  const product = textInput({ required: true, placeholder: "SKU", maxlength: 128 });
+/** The units follow the sum of `given` until the person types them. @param {HTMLInputElement[]} given */
+function newItemFields(given = []) {
+  const { input: product, list } = skuInput();
   const quantity = h("input", { type: "number", value: 1, min: 1, required: true });
+  let isTyped = false;
+  quantity.addEventListener("input", () => (isTyped = true));
+  const follow = () => isTyped || (quantity.valueAsNumber = given.reduce((sum, it) => sum + (it.valueAsNumber || 0), 0));
+  for (const input of given) input.addEventListener("input", follow);
   return {
     fields: [
       field("The product that the customer gets", product),
+      list,
       field("Units that the customer gets", quantity),
     ],
     items: () => [[product.value.trim(), quantity.valueAsNumber]],
@@ -203,8 +226,8 @@ function staffOrder({ customer, story }) {
 
 /** @param {Desk} desk @param {Order} old @returns {Help} */
 function exchange({ session, customer, story }, old) {
-  const { fields, units } = unitFields(old, "that have come back");
-  const wanted = newItemFields();
+  const { inputs, fields, units } = unitFields(old, "that have come back");
+  const wanted = newItemFields(inputs);
   const reason = textInput({ maxlength: 200 });
   const resells = h("input", { type: "checkbox", checked: true });
   const isLate = h("input", { type: "checkbox" });
@@ -226,7 +249,7 @@ function exchange({ session, customer, story }, old) {
       id: newOrder.id(),
       order: old.order,
       customer,
-      items: units(),
+      ...units(),
       new_items: wanted.items(),
       writes_off: !resells.checked,
       is_after_closing: isLate.checked,
@@ -257,7 +280,7 @@ function transfer({ customer, story }, old) {
       id: newOrder.id(),
       order: old.order,
       customer,
-      items: units(),
+      ...units(),
       to: to.value.trim(),
       keeps_limit: !mayBuy.checked,
     }),
@@ -266,7 +289,7 @@ function transfer({ customer, story }, old) {
 }
 
 /** @param {Desk} desk @param {Order} old @returns {Help} */
-function returning({ customer, story }, old) {
+function returning({ customer }, old) {
   const { order } = old;
   const { fields, units } = unitFields(old, "that have come back");
   const resells = h("input", { type: "checkbox", checked: true });
@@ -282,10 +305,9 @@ function returning({ customer, story }, old) {
     confirm: "Record the return",
     change: () => ({
       action: "return",
-      id: story.return_id,
       order,
       customer,
-      items: units(),
+      ...units(),
       writes_off: !resells.checked,
     }),
     done: "The return is recorded.",
@@ -360,5 +382,6 @@ function forgetting({ customer }) {
     isDangerous: true,
     change: () => ({ action: "forget", customer }),
     done: "The customer is forgotten.",
+    forgets: true,
   };
 }

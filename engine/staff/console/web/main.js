@@ -12,6 +12,7 @@ import { slotsPage } from "./drop-rounds.js";
 import { waitingPage } from "./drop-waiting.js";
 import { copyPage, editPage, hasUnsavedChanges, newPage } from "./editor.js";
 import { sentence, zoneChoices } from "./format.js";
+import { isLockedOut } from "./live.js";
 import { ordersPage } from "./orders.js";
 import { paymentsPage } from "./payments.js";
 import { productPage } from "./product.js";
@@ -31,7 +32,7 @@ const PAGES = new Map([
   ["drops", ["drops", dropListPage]],
   ["drop", ["drops", dropPage]],
   ["orders", ["drops", ordersPage]],
-  ["books", ["drops", booksPage]],
+  ["books", ["books", booksPage]],
   ["slots", ["drops", slotsPage]],
   ["waiting", ["drops", waitingPage]],
   ["history", ["drops", historyPage]],
@@ -49,6 +50,9 @@ const PAGES = new Map([
   ["servers", ["servers", serversPage]],
   ["rates", ["servers", ratesPage]],
 ]);
+
+/** How often a page asks whether its account may still see it. */
+const SESSION_CHECK_MS = 5000;
 
 const LEAVING = "Your changes to the drop are not saved. Leave the page anyway?";
 
@@ -80,6 +84,14 @@ function start(session) {
   });
   addEventListener("beforeunload", (event) => hasUnsavedChanges() && event.preventDefault());
   show(session);
+  const timer = setInterval(async () => {
+    // The editor has nothing about customers, and its steps must not get lost.
+    if (document.hidden || hasUnsavedChanges()) return;
+    const current = await call("session").catch((error) => (isLockedOut(error) ? error : session));
+    if (current instanceof Error) signIn(sentence(current));
+    else if (maySeeCustomers(session) && !maySeeCustomers(current)) location.reload();
+    if (visit.signal.aborted) clearInterval(timer);
+  }, SESSION_CHECK_MS);
 }
 
 /** @param {Session} session */
@@ -90,7 +102,7 @@ async function show(session) {
   visit.abort();
   visit = new AbortController();
   for (const dialog of document.querySelectorAll("dialog")) dialog.close();
-  drawFrame(session, section);
+  drawFrame(session, name === "books" && query.includes("sale=") && session.may_merchandise ? "drops" : section);
   const root = h("div", { class: "stack" }, note("Loading…"));
   fill(part("main"), root);
   part("main").focus();
@@ -126,6 +138,7 @@ function drawFrame(session, section) {
     maySeeProducts && entry("products", "Products"),
     maySeeCustomers(session) && entry("search", "Customers"),
     session.may_support && entry("bans", "Bans"),
+    (session.may_merchandise || maySeeCustomers(session)) && entry("books", "Books"),
     session.may_observe && entry("servers", "Servers"),
   );
   const zones = select(zoneChoices(), zone());
@@ -176,6 +189,7 @@ function signIn(reason) {
     setToken(token.value.trim());
     location.reload();
   });
+  document.title = "Sign in · Sluice";
   fill(part("nav"));
   fill(part("#person"));
   fill(part("main"), form);

@@ -1,19 +1,18 @@
 // Shows what saving a drop would change, and saves it.
 
-import { CallError, call } from "./api.js";
+import { call } from "./api.js";
 import { ask } from "./dialog.js";
+import { changeList, changesOf, overwrites, patchOf } from "./editor-steps.js";
 import { count, some } from "./format.js";
 import { problemList } from "./problems.js";
 import { doubtBanners } from "./stock-words.js";
 import { titled } from "./titles.js";
-import { banner, button, fill, h, name, note, toast } from "./view.js";
+import { banner, choice, fill, h, name, note, toast } from "./view.js";
 
 /**
- * `loaded` is the revision on which the form is based, and null for a new drop.
- * @typedef {{
- *   form: import("./form.js").Form, loaded: string | null, restocked: string[],
- *   counts?: import("./form.js").Count[], deliveries?: {product: string, units: number, id?: string}[],
- * }} Edited
+ * An origin is the drop from which a form comes, with the form that it had then.
+ * @typedef {{source: {sale: string, is_copy?: boolean}, form: import("./form.js").Form}} Origin
+ * @typedef {{origin?: Origin, form: import("./form.js").Form, counts?: object[], deliveries?: object[]}} Edited
  * @typedef {import("./replies.js").ReviewBlock} Block
  * @typedef {import("./replies.js").ReviewedPlan} Plan
  */
@@ -22,75 +21,68 @@ import { banner, button, fill, h, name, note, toast } from "./view.js";
 const BLOCKS_SHOWN_MAX = 8;
 
 /**
- * Throws if the form has a mistake. "reload" means that the person wants the current version.
+ * Throws if the form has a mistake. "undone" means that the person has undone a step.
  * @param {Edited} edited @param {import("./view.js").Part} [warning]
- * @returns {Promise<"saved" | "back" | "reload">}
+ * @param {{isEmpty: boolean, draw: (undone: () => unknown) => HTMLElement}} [steps]
+ * @returns {Promise<"saved" | "back" | "undone">}
  */
-export async function review(edited, warning) {
-  let plan = await call("plan", edited);
-  let wantsReload = false;
-  let hasFailed = false;
+export async function review({ origin, form, ...stock }, warning, steps) {
+  const patch = patchOf(origin?.form ?? {}, form);
+  const request = { source: origin?.source, form: patch, ...stock };
+  let plan = await call("plan", request);
+  let isUndone = false;
 
   async function save() {
     try {
-      await call("save", { ...edited, planned: plan.planned, agreed: plan.doubts });
-      toast("The drop is saved.");
+      await call("save", { ...request, planned: plan.planned, agreed: plan.doubts });
     } catch (error) {
-      // It may be saved, so the drop may exist by now.
-      if (error instanceof CallError && [0, 503].includes(error.status)) {
-        edited.loaded ??= "";
-        hasFailed = true;
+      plan = await call("plan", request).catch(() => plan);
+      // If nothing is left to do, only the answer to this attempt or an earlier one was lost.
+      if (plan.changes.length > 0 || plan.obstacles.length > 0) {
+        // The dialog restores its button first.
+        setTimeout(draw);
+        throw error;
       }
-      plan = await call("plan", edited).catch(() => plan);
-      // The dialog restores its button first.
-      setTimeout(draw);
-      throw error;
     }
+    toast("The drop is saved.");
+  }
+
+  function undone() {
+    isUndone = true;
+    dialog.close();
   }
 
   function draw() {
-    const isOthers = plan.is_outdated && !hasFailed;
-    const reload = () => {
-      wantsReload = true;
-      dialog.close();
-    };
-    const mustReload = plan.is_outdated && plan.obstacles.length > 0;
-    fill(
-      dialog.body,
-      !mustReload && [isOthers && conflict(reload), warning],
-      planContent(plan, edited.form.time_zone),
-      mustReload && h("p", {}, button("Load the drop again", reload)),
-    );
-    const label = plan.opens_now ? "Save and sell now" : "Save the drop";
-    fill(dialog.submit, isOthers ? "Save my version anyway" : label);
-    dialog.submit.classList.toggle("danger", isOthers || plan.opens_now);
+    const own = steps?.isEmpty === false && h("details", { open: true }, h("summary", {}, "Your steps"), steps.draw(undone));
+    fill(dialog.body, origin && meanwhile(origin, plan, patch), warning, planContent(plan, form.time_zone), own);
+    fill(dialog.submit, plan.opens_now ? "Save and sell now" : "Save the drop");
+    dialog.submit.classList.toggle("danger", plan.opens_now);
     dialog.submit.hidden = plan.obstacles.length > 0 || plan.changes.length === 0;
   }
 
-  const title = `Review ${edited.form.drop}`;
-  const dialog = ask({
-    title,
-    content: null,
-    confirm: "",
-    act: save,
-    cancel: "Back",
-    isWide: true,
-  });
+  const dialog = ask({ title: `Review ${form.drop}`, content: null, confirm: "", act: save, cancel: "Back", isWide: true });
   draw();
   if (await dialog.closed) return "saved";
-  return wantsReload ? "reload" : "back";
+  return isUndone ? "undone" : "back";
 }
 
-/** @param {() => void} reload */
-function conflict(reload) {
-  const effect =
-    "The list below compares your version with the drop as it is now. Saving yours can undo their changes.";
-  return banner(
-    "warn",
-    "Somebody has changed this drop since you opened it",
-    h("p", {}, effect),
-    h("p", {}, button("Load their version", reload)),
-  );
+/** What others have changed since the form was loaded. @param {Origin} origin @param {Plan} plan @param {Record<string, unknown>} patch */
+function meanwhile({ source, form }, { current }, patch) {
+  const theirs = changesOf(patchOf(form, current ?? form));
+  const { kept = [], lost = [] } = Object.groupBy(theirs, (it) => (overwrites(patch, it) ? "lost" : "kept"));
+  const fate = source.is_copy ? "The copy gets these changes too." : "These changes stay.";
+  return [
+    kept.length > 0 && banner("info", `${source.sale} has changed since you opened it`, h("p", {}, fate), changeList(form, kept)),
+    lost.length > 0 &&
+      banner(
+        "warn",
+        "Somebody has changed the same settings as you",
+        changeList(form, lost),
+        source.is_copy
+          ? h("p", {}, `The copy gets your values, and ${source.sale} keeps these.`)
+          : choice("Replace their values with mine", h("input", { type: "checkbox", required: true }), "To keep theirs, undo your step below."),
+      ),
+  ];
 }
 
 /** @param {Plan} plan @param {string} zone */

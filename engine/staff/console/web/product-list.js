@@ -5,31 +5,22 @@ import { count, plural } from "./format.js";
 import { keepCurrent, update } from "./live.js";
 import { pager } from "./pager.js";
 import { sheetButton } from "./product-sheet.js";
+import { badgeOf } from "./states.js";
 import { address, badge, bar, fill, h, heading, link, name, note, table, textInput } from "./view.js";
 
-/** @import {ProductCursor, SellingState, StockedProduct} from "./replies.js" */
-
-/** @type {Record<SellingState, [import("./view.js").Level, string]>} */
-const STATES = {
-  retired: ["quiet", "Retired"],
-  capacity: ["quiet", "Capacity"],
-  closed: ["quiet", "Not on sale"],
-  paused: ["warn", "Paused"],
-  scheduled: ["info", "Scheduled"],
-  on_sale: ["good", "On sale"],
-  in_carts: ["warn", "All held"],
-  quota_taken: ["info", "Quota taken"],
-  kept: ["info", "Kept for a drop"],
-  sold_out: ["info", "Sold out"],
-  no_stock: ["quiet", "No stock"],
-};
+/** @import {ProductCursor, StockedProduct} from "./replies.js" */
 
 const ORDER =
   "Up to 30 busy products come first: those with a shortfall, then by their held units, then by their sold units.";
 
 /** @param {StockedProduct} product */
-export const productBadge = ({ state, shortfall }) =>
-  shortfall > 0 ? badge("bad", `Shortfall of ${count(shortfall)}`) : badge(...STATES[state]);
+export function productBadge({ state, shortfall, deal, sale }) {
+  if (shortfall > 0) return badge("bad", `Shortfall of ${count(shortfall)}`);
+  if (!deal || deal.drop === sale) return badgeOf(state);
+  // Its own terms are beside the point if only the deal can be bought.
+  const isOnlyDeal = state === "off_sale" && !["scheduled", "unscheduled"].includes(deal.state);
+  return h("span", { class: "line" }, !isOnlyDeal && badgeOf(state), badgeOf(deal.state, "Deal: "));
+}
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
 export async function productListPage(root, { query, left, session }) {

@@ -69,13 +69,14 @@ function shortfall(product) {
 
 /** @param {StockedProduct} product */
 function limits({ state, binds, available }) {
-  if (["retired", "closed"].includes(state)) return null;
+  if (["retired", "off_sale"].includes(state)) return null;
   return bindingBanners(binds, `New orders can have ${plural(available ?? 0, "unit")}.`);
 }
 
 /** @param {StockedProduct} product */
-function units({ free, held, sold, limit, sale_limit, is_bundle }) {
-  const most = Math.min(limit || Infinity, sale_limit || Infinity);
+function units({ state, free, held, sold, limit, sale_limit, is_bundle, sale, deal }) {
+  const words = (/** @type {number | null} */ units) => (units === null ? "No limit" : count(units));
+  const ofDeal = deal && deal.drop !== sale && state !== "off_sale" && `in the deal: ${words(deal.limit).toLowerCase()}`;
   const ofParts = is_bundle ? "its parts can have limits too" : undefined;
   const uncounted = is_bundle ? "As its parts" : "Unlimited";
   return tiles([
@@ -84,8 +85,8 @@ function units({ free, held, sold, limit, sale_limit, is_bundle }) {
     ["Sold", count(sold), "in and outside drops"],
     [
       "Most for each customer",
-      most === Infinity ? "No limit" : count(most),
-      sale_limit > 0 ? `the whole drop allows ${count(sale_limit)}` : ofParts,
+      words(state === "off_sale" && deal ? deal.limit : limit),
+      ofDeal || (sale_limit > 0 ? `the whole drop allows ${count(sale_limit)}` : ofParts),
     ],
   ]);
 }
@@ -102,7 +103,7 @@ function terms(product, session) {
     !sale && !deal && "It is in no drop now.",
     deal && deal.drop !== sale && ["Its deal in the drop ", drop(deal.drop), dealWords(deal)],
     state === "scheduled" && opens_ms && `It goes on sale on ${moment(opens_ms)}.`,
-    state !== "closed" && closes_ms && `Its sale ends on ${moment(closes_ms)}.`,
+    state !== "off_sale" && closes_ms && `Its sale ends on ${moment(closes_ms)}.`,
     !product.is_in_drop && `Customers have ${duration(product.own_hold_ms)} to pay.`,
     product.is_sealed && "It is sealed, so its stock can never grow.",
     counted_ms && `It was last counted on ${moment(counted_ms)}.`,

@@ -42,23 +42,27 @@ export type BookRow = {
   reference: string;
   order: string;
   customer: string;
-  product: string;
-  units: number;
+  goods: string;
+  sold: number;
+  back: number;
   remark: string;
 };
 
-export type BooksCursor = {
-  product: string;
-  row: number;
+export type BookSums = {
+  sales: RowSum;
+  returns: RowSum;
+  failed_payments: RowSum;
+  refunds: number;
+  in_results: number | null;
 };
 
 export type BooksPart = {
   rows: Array<BookRow>;
   csv: string;
   row_count: number;
+  sums: BookSums;
   is_drop: boolean;
-  gaps: Array<string>;
-  next: BooksCursor | null;
+  next: [number, number, number, boolean] | null;
 };
 
 export type CheckedDrop = {
@@ -102,6 +106,8 @@ export type CustomerPage = {
   refusals: Array<ToldRefusal>;
   gaps: Array<string>;
   now_ms: number;
+  number: string;
+  is_forgotten: boolean;
   return_id: string;
 };
 
@@ -163,7 +169,7 @@ export type DropForm = {
       set_aside_for?: string;
     }>;
   }>;
-  capacities?: Record<string, string | Record<string, string>>;
+  capacities?: Record<string, Record<string, string>>;
   waiting_room?: {
     rate?: string;
     wave?: string;
@@ -215,7 +221,6 @@ export type DropOverview = {
   revision: number;
   state: ShownState;
   pause_message: string | null;
-  is_called_off: boolean;
   slot_ms: number | null;
   presale_ms: number | null;
   opens_ms: number | null;
@@ -228,6 +233,7 @@ export type DropOverview = {
   is_over: boolean;
   is_unlimited: boolean;
   free: number;
+  left: number | null;
   held: number;
   sold: number;
   returned: number;
@@ -381,7 +387,6 @@ export type LedgerStats = {
 
 export type LoadedDrop = {
   form: DropForm;
-  revision: string;
   has_ended: boolean;
 };
 
@@ -419,17 +424,6 @@ export type MemberStatus = {
 
 export type NewProductLimit = {
   limit: number;
-};
-
-export type NewestBuyer = {
-  customer: string;
-  order: string;
-  units: number;
-};
-
-export type NewestBuyers = {
-  rows: Array<NewestBuyer>;
-  has_more: boolean;
 };
 
 export type NodeFigures = {
@@ -511,34 +505,6 @@ export type ProductResult = {
   sold: number;
   left: number | null;
   sold_out_after_ms: number | null;
-};
-
-export type ProductWithBuyers = {
-  product: string;
-  title: string | null;
-  number: string;
-  state: SellingState;
-  free: number | null;
-  held: number;
-  sold: number;
-  shortfall: number;
-  sale: string | null;
-  is_in_drop: boolean;
-  opens_ms: number | null;
-  closes_ms: number | null;
-  limit: number;
-  sale_limit: number;
-  own_limit: number;
-  own_hold_ms: number;
-  counted_ms: number | null;
-  is_bundle: boolean;
-  is_sealed: boolean;
-  sells_outside_drops: boolean;
-  available: number | null;
-  binds: Array<string>;
-  deal: ShownDeal | null;
-  carts: NewestBuyers;
-  buyers: NewestBuyers;
 };
 
 export type PurchaseExplanation = {
@@ -645,7 +611,6 @@ export type Replies = {
   "unknown-payments": UndecidedPayments;
   products: ProductListPage;
   stock: StockedProduct;
-  product: ProductWithBuyers;
   rates: RateListPage;
   "prepare-stock": PreparedStockEdit;
   "change-stock": StockEditResult;
@@ -688,7 +653,7 @@ export type ReviewProblem = {
 
 export type ReviewedPlan = {
   planned: string;
-  is_outdated: boolean;
+  current: DropForm | null;
   opens_now: boolean;
   closes_now: boolean;
   effects: Array<string>;
@@ -726,6 +691,7 @@ export type RoundResult = {
 };
 
 export type RoundRow = {
+  state: ShownState;
   slot_ms: number;
   is_trial: boolean;
   opens_ms: number | null;
@@ -733,6 +699,11 @@ export type RoundRow = {
   held: number;
   sold: number;
   returned: number;
+};
+
+export type RowSum = {
+  rows: number;
+  units: number;
 };
 
 export type SalesCourse = {
@@ -754,11 +725,10 @@ export type SearchResults = {
   orders: FoundNames;
   products: FoundNames;
   payments: Array<ToldPayment>;
+  forgotten: string | null;
   has_index: boolean;
   is_current: boolean;
 };
-
-export type SellingState = "retired" | "capacity" | "closed" | "paused" | "scheduled" | "on_sale" | "in_carts" | "quota_taken" | "kept" | "sold_out" | "no_stock";
 
 export type ServiceFinding = {
   code: string;
@@ -791,6 +761,7 @@ export type SheetEffect = {
   created: number;
   added_units: number;
   delivered_earlier: number;
+  titled: number;
   loss: string | null;
   doubts: Array<Doubt>;
 };
@@ -815,7 +786,9 @@ export type ShopTotals = {
 
 export type ShownDeal = {
   drop: string;
+  state: ShownState;
   left: number | null;
+  limit: number | null;
   has_usual_orders: boolean;
 };
 
@@ -836,12 +809,11 @@ export type ShownResults = {
   has_more_tiers: boolean;
 };
 
-export type ShownState = "open" | "paused" | "unscheduled" | "scheduled" | "ended";
+export type ShownState = "unscheduled" | "scheduled" | "presale" | "open" | "paused" | "ended" | "called_off" | "off_sale" | "in_carts" | "quota_taken" | "kept" | "sold_out" | "no_stock" | "capacity" | "retired";
 
 export type SlotList = {
   rounds: Array<RoundRow>;
   next: number | null;
-  now_ms: number;
 };
 
 export type StaffSession = {
@@ -903,7 +875,7 @@ export type StockedProduct = {
   product: string;
   title: string | null;
   number: string;
-  state: SellingState;
+  state: ShownState;
   free: number | null;
   held: number;
   sold: number;
@@ -912,7 +884,7 @@ export type StockedProduct = {
   is_in_drop: boolean;
   opens_ms: number | null;
   closes_ms: number | null;
-  limit: number;
+  limit: number | null;
   sale_limit: number;
   own_limit: number;
   own_hold_ms: number;

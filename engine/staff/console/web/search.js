@@ -23,6 +23,22 @@ export const orderAddress = (id) => address("order", { id });
 /** @param {string} sku */
 export const productAddress = (sku) => address("product", { sku });
 
+/** The address of a customer whose name is erased. @param {string} number */
+export const forgottenAddress = (number) => address("customer", { name: number, forgotten: "" });
+
+let skuLists = 0;
+
+/** A field for a SKU, and the list of those that begin like its text. */
+export function skuInput() {
+  const list = h("datalist", { id: `skus-${++skuLists}` });
+  const input = textInput({ required: true, list: list.id, placeholder: "SKU", maxlength: 128 });
+  input.addEventListener("input", async () => {
+    const found = await find(input.value).catch(() => null);
+    fill(list, found?.products.names.map((value) => h("option", { value })));
+  });
+  return { input, list };
+}
+
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
 export function searchPage(root, { query, left }) {
   const label = "Customer, order number or SKU";
@@ -106,7 +122,7 @@ function welcome() {
 }
 
 /** @param {SearchResults} found @param {string} text */
-function resultsOf({ customers, orders, products, payments, has_index, is_current }, text) {
+function resultsOf({ customers, orders, products, payments, forgotten, has_index, is_current }, text) {
   /** @param {string} title @param {FoundNames} list @param {(name: string) => Node} linkTo */
   const list = (title, { names, has_more }, linkTo) =>
     names.length > 0 &&
@@ -124,6 +140,8 @@ function resultsOf({ customers, orders, products, payments, has_index, is_curren
     list("Orders", orders, (found) => link(orderAddress(found), found)),
     list("Products", products, (found) => titled(found, productAddress(found))),
     paymentsCard(payments),
+    forgotten !== null &&
+      card("This customer is forgotten", h("p", {}, "The orders are under the number ", link(forgottenAddress(forgotten), forgotten), ".")),
   ];
   const exact = h(
     "a",
@@ -136,6 +154,7 @@ function resultsOf({ customers, orders, products, payments, has_index, is_curren
   return [
     h("div", { class: "columns" }, lists),
     !customers.names.includes(text) &&
+      forgotten === null &&
       h(
         "div",
         { class: "card" },

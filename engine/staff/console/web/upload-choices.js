@@ -43,8 +43,7 @@ export function usualChoices(preview, choices, choose) {
     ["", found && !choices[key] ? `Automatic: ${found.join(" + ")}` : blank],
     ...columns,
   ];
-  const meanings = MEANINGS.filter(([key]) =>
-    choices.reads_titles || key === "count_column" || (choices.reads_deliveries && key === "delivery_column"));
+  const meanings = MEANINGS.filter(([key]) => choices.is_for_drop || ["count_column", "delivery_column"].includes(key));
   const found = (/** @type {string} */ key) => (stock?.meaning === key ? stock.count_columns : undefined);
   return [
     h(
@@ -72,8 +71,7 @@ export function rareChoices(preview, choices, choose) {
     h(
       "div",
       { class: "fields" },
-      Boolean(choices.reads_titles) &&
-        list("Column with the titles", "title_column", [["", title], ...columns]),
+      list("Column with the titles", "title_column", [["", title], ...columns]),
       preview.sheets.length === 0 && list("Text encoding", "encoding", ENCODINGS),
       list("Column with the locations", "location_column", [["", "Automatic"], ...columns]),
       names("Only these locations", "locations", some(preview.stock?.locations ?? []) || "All"),

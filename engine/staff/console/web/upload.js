@@ -10,14 +10,14 @@ import { banner, button, choice, field, fill, h, name, note, textInput } from ".
 /**
  * @typedef {import("./replies.js").UploadRemarks} Remarks
  * @typedef {import("./replies.js").UploadPreview} Preview
- * @typedef {{takenMs: number, isDated: boolean, deliveryId: string, replaces: boolean}} Terms
+ * @typedef {{takenMs: number, isDated: boolean, deliveryId: string, replaces: boolean, fileName: string}} Terms
  * @typedef {(stock: import("./replies.js").UploadedStock, terms: Terms) => unknown} Taker
  */
 
 /**
  * @param {import("./api.js").Session} session
  * @param {() => number} present The number of products that the editor has.
- * @param {{reads_titles?: boolean, reads_deliveries?: boolean}} reads
+ * @param {{is_for_drop?: boolean}} reads
  * @param {Taker} take
  */
 export function uploadButton({ file_bytes_max }, present, reads, take) {
@@ -64,6 +64,7 @@ async function showPreview(file, present, choices, take) {
     isDated: Boolean(choices.taken_at),
     deliveryId: deliveryId.value.trim(),
     replaces: replaces.checked,
+    fileName: file.name,
   });
   const act = () => preview.stock && take(preview.stock, terms());
   const more = h("details", {});
@@ -174,14 +175,14 @@ function question({ fault, open_column }) {
 const lacksColumns = (fault) => Boolean(fault?.startsWith("no header has"));
 
 /** @param {import("./replies.js").UploadedStock} stock */
-function summary({ meaning, products }) {
+export function numbersOf({ meaning, products }) {
   const units = products.reduce((sum, [, number]) => sum + (Number(number) || 0), 0);
   const numbers = {
     count_column: `with ${plural(units, "unsold unit")}`,
     delivery_column: `with ${plural(units, "delivered unit")}`,
     quota_column: `with quotas of ${plural(units, "unit")}`,
   }[meaning];
-  return `${plural(products.length, "product")} ${numbers ?? "with limits"}`;
+  return numbers ?? "with limits";
 }
 
 /** @param {Preview} preview */
@@ -197,7 +198,7 @@ function findings({ fault, bad_rows, stock }) {
     stock &&
       banner(
         "good",
-        summary(stock),
+        `${plural(skus.length, "product")} ${numbersOf(stock)}`,
         stock.notes.map((text) => h("p", {}, text)),
       ),
     twins.length > 0 &&

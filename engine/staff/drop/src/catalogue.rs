@@ -13,6 +13,7 @@ use sluice_protocol::drops::{
 use crate::appetite::{DropAppetite, QuotaUse};
 use crate::error::DropError;
 use crate::groups::{ListedGroup, read_groups};
+use crate::history::planned_times;
 use crate::rules::{DropRules, default_terms, presale_ms};
 use crate::values::ShopZone;
 
@@ -89,6 +90,17 @@ impl DropCatalogue {
             return Ok(None);
         }
         Ok(Some(Self::read_with(client, name, None).await?).filter(|it| it.status.is_some()))
+    }
+
+    /// Gives it the times that were planned, also if staff have started or ended it by hand.
+    ///
+    /// # Errors
+    /// The cluster does not answer.
+    pub async fn restore_planned_times(&mut self, client: &Client) -> Result<(), Error> {
+        let history = DropCalls { client, name: self.name }.history().await?;
+        let calendar = &mut self.terms.calendar;
+        [calendar.opens_ms, calendar.closes_ms] = planned_times(&history, calendar);
+        Ok(())
     }
 
     /// It grows with each change of the drop.

@@ -1,7 +1,9 @@
 //! The history of a drop in words.
 
 use sluice_input::format_rate;
-use sluice_protocol::drops::{DropTerms, EditKind, NEVER, SUMMARY_MAX, SteerAction};
+use sluice_protocol::drops::{
+    DropCalendar, DropEdit, DropHistory, DropTerms, EditKind, NEVER, SUMMARY_MAX, SteerAction,
+};
 
 use crate::remarks::{PlanRemark, PlanSubject, RemarkBlock, SettingWords, limit, words, yes_or_no};
 use crate::rules::{DropRules, KeyRule};
@@ -14,11 +16,16 @@ const NAMED_MAX: usize = 3;
 const ENDING_BYTES: usize = 64;
 
 /// Each subject of an edit with a text. The subject of the drop itself is empty.
-pub fn describe_edit(kind: &EditKind) -> Vec<(String, String)> {
-    let texts = match kind {
+pub fn describe_edit(edit: &DropEdit) -> Vec<(String, String)> {
+    let texts = match &edit.kind {
         EditKind::Summary(summary) => {
             let lines = summary.lines().map(|line| line.split_once('\t').unwrap_or(("", line)));
             return lines.map(|(subject, text)| (subject.to_owned(), text.to_owned())).collect();
+        }
+        EditKind::Terms(both)
+            if is_early(both.0.calendar.closes_ms, both.1.calendar.closes_ms, edit) =>
+        {
+            vec!["ended".to_owned()]
         }
         EditKind::Terms(both) => changed_terms(&both.0, &both.1),
         EditKind::Steering(action) => vec![steering_words(action)],
@@ -27,6 +34,35 @@ pub fn describe_edit(kind: &EditKind) -> Vec<(String, String)> {
         }
     };
     texts.into_iter().map(|text| (String::new(), text)).collect()
+}
+
+/// The start and the end that a drop had before staff started or ended it by hand. Each is
+/// [`NEVER`] if it had none, or if the history cannot tell.
+pub(crate) fn planned_times(history: &DropHistory, calendar: &DropCalendar) -> [u64; 2] {
+    let mut times = [calendar.opens_ms, calendar.closes_ms];
+    for edit in Vec::from_iter(history.edits()).iter().rev() {
+        let both = match &edit.kind {
+            EditKind::Terms(both) => [&both.0.calendar, &both.1.calendar],
+            // The console of version 0.1 has stored an end without the earlier times.
+            EditKind::Summary(text) if text == "\tended" && times[1] <= edit.time_ms => {
+                return [NEVER; 2];
+            }
+            _ => continue,
+        };
+        let [before, after] = both.map(|it| [it.opens_ms, it.closes_ms]);
+        let is_by_hand = (0..2).any(|nth| is_early(before[nth], after[nth], edit));
+        for nth in (0..2).filter(|_| is_by_hand) {
+            if times[nth] == after[nth] {
+                times[nth] = before[nth];
+            }
+        }
+    }
+    if times[0] < times[1] { times } else { [NEVER; 2] }
+}
+
+/// Whether an edit has moved a time from the future to its own present.
+fn is_early(before_ms: u64, after_ms: u64, edit: &DropEdit) -> bool {
+    (after_ms..before_ms).contains(&edit.time_ms)
 }
 
 /// The changes of a plan, as far as they fit into the summary of a change.

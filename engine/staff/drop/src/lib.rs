@@ -71,6 +71,7 @@ pub use readiness::RoomDoors;
 pub use refusal::explain_refusal;
 pub use remarks::{PlanRemark, PlanSubject, RemarkBlock};
 pub use room::{reset_room, restore_room};
+pub use rules::default_terms;
 pub use slots::slot_texts;
 pub use steer::{NewStart, end_trial, move_start};
 pub use values::ShopZone;

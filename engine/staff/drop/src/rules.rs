@@ -183,7 +183,7 @@ impl From<&KeyLimit> for KeyRule {
 }
 
 /// The terms of a drop whose file says nothing.
-pub(crate) fn default_terms() -> DropTerms {
+pub fn default_terms() -> DropTerms {
     DropTerms::new(DropCalendar::once(NEVER, NEVER))
 }
 

@@ -91,8 +91,8 @@ impl ShopZone {
         time.as_millisecond().try_into().unwrap_or(0)
     }
 
-    /// The text that [`read_time`] reads as this time.
-    pub(crate) fn format(&self, ms: u64) -> String {
+    /// The text that [`Self::read`] reads as this time.
+    pub fn format(&self, ms: u64) -> String {
         let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
         let Some(time) = time else { return format!("{ms} ms after 1970") };
         let local = self.0.to_datetime(time);

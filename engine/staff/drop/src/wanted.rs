@@ -31,7 +31,7 @@ pub struct WantedDrop {
     /// Uploaded counts, which replace the stock of their products.
     pub(crate) counts: HashMap<ProductKey, (WantedStock, CountClaim)>,
     /// The units that arrive. The ledger remembers them, so the memo does not.
-    pub(crate) deliveries: HashMap<ProductKey, WantedDelivery>,
+    pub(crate) deliveries: HashMap<ProductKey, Vec<WantedDelivery>>,
     pub(crate) groups: Vec<WantedGroup>,
     pub(crate) stock_file: StockRemarks,
     pub(crate) notes: Vec<PlanRemark>,
@@ -39,8 +39,7 @@ pub struct WantedDrop {
 
 #[derive(Clone, Debug)]
 pub(crate) struct WantedDelivery {
-    /// Without one, only the revision of the drop keeps it from counting twice.
-    pub(crate) id: Option<ReservationKey>,
+    pub(crate) id: ReservationKey,
     pub(crate) units: u32,
 }
 
@@ -84,8 +83,8 @@ impl WantedDrop {
     }
 
     /// Adds units to a product, whatever its stock is by then.
-    pub fn set_delivery(&mut self, product: &ProductKey, units: u32, id: Option<ReservationKey>) {
-        self.deliveries.insert(product.clone(), WantedDelivery { id, units });
+    pub fn add_delivery(&mut self, product: &ProductKey, units: u32, id: ReservationKey) {
+        self.deliveries.entry(product.clone()).or_default().push(WantedDelivery { id, units });
     }
 
     /// See [`StockRemarks::keep_earlier_names`].

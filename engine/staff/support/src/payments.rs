@@ -2,8 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use sluice_client::{ProductId, Reference, RefundCause, UserId};
-use sluice_protocol::DropRound;
+use sluice_client::{Reference, RefundCause, UserId};
 
 use crate::trail::ItemTrail;
 use crate::words::SupportWords;
@@ -19,7 +18,7 @@ pub struct KnownRefund {
     pub cause: RefundCause,
     /// The ledger time of the answer.
     pub time_ms: u64,
-    /// `None` if the event of its hold is gone.
+    /// `None` if its hold was forgotten before it.
     pub hold: Option<RefundedHold>,
 }
 
@@ -30,10 +29,6 @@ pub struct RefundedHold {
     pub order: Box<str>,
     /// Its user.
     pub user: UserId,
-    /// Its first product.
-    pub product: ProductId,
-    /// The round of this product, in a drop.
-    pub round: Option<DropRound>,
 }
 
 /// One payment in a story.
@@ -48,18 +43,16 @@ pub struct ToldPayment {
     pub(crate) time_ms: u64,
 }
 
-impl KnownRefund {
-    /// Why the money must go back, as the end of a sentence.
-    pub fn why(&self) -> &'static str {
-        match self.cause {
-            RefundCause::PaidTwice => "another payment had bought the cart",
-            RefundCause::SoldOut => "the hold had ended, and its units or its quota were gone",
-            RefundCause::LimitReached => "the order would have exceeded a limit",
-            RefundCause::Banned => "the customer or the card was banned",
-            RefundCause::Cancelled => "the order was cancelled, or an earlier payment had failed",
-            RefundCause::TooLate => "it came too late",
-            _ => self.cause.name(),
-        }
+/// Why the money must go back, as the end of a sentence.
+pub fn explain_refund(cause: RefundCause) -> &'static str {
+    match cause {
+        RefundCause::PaidTwice => "another payment had bought the cart",
+        RefundCause::SoldOut => "the hold had ended, and its units or its quota were gone",
+        RefundCause::LimitReached => "the order would have exceeded a limit",
+        RefundCause::Banned => "the customer or the card was banned",
+        RefundCause::Cancelled => "the order was cancelled, or an earlier payment had failed",
+        RefundCause::TooLate => "it came too late",
+        _ => cause.name(),
     }
 }
 
@@ -72,7 +65,7 @@ impl ToldPayment {
                 "The payment {payment} has bought nothing at {}, because {}. The shop must void or \
                  refund it.",
                 words.time(*time_ms),
-                refund.why()
+                explain_refund(refund.cause)
             ),
             payment: payment.to_string(),
             reference: reference.to_string(),

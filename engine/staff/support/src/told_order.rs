@@ -141,6 +141,7 @@ impl OrderTeller<'_> {
             (REASON_CALLED_OFF, _) => "The drop was called off.".to_owned(),
             _ if is_by_ban => "The ban cancelled it.".to_owned(),
             (0, _) => return None,
+            (REASON_SUPPORT.., Some(ban)) => format!("A ban for {ban} cancelled it."),
             (code, Some(ban)) => format!("Its reason has the code {code}, as a ban for {ban} has."),
             (code, None) => format!("Its reason has the shop's code {code}."),
         })

@@ -31,17 +31,6 @@ pub struct ItemTrail {
     pub(crate) failed_ms: Option<u64>,
 }
 
-/// Units that have left an order.
-#[derive(Clone, Copy, Debug)]
-pub struct ItemMovement {
-    /// `return`, `failed payment`, `exchange`, `transfer`, or `taken back` if it is not known.
-    pub kind: &'static str,
-    /// How many.
-    pub units: u32,
-    /// Its ledger time, if that is known.
-    pub time_ms: Option<u64>,
-}
-
 /// The exchange or the transfer that has created an order.
 #[derive(Clone, Debug)]
 pub(crate) struct OrderOrigin {
@@ -102,22 +91,6 @@ impl ItemTrail {
     /// Whether its payment has failed after the sale, so that its customer is no buyer.
     pub fn has_failed(&self) -> bool {
         self.item.payment_state == Some(PaymentState::Failed)
-    }
-
-    /// Each time that units have left the item, the oldest first.
-    pub fn movements(&self) -> Vec<ItemMovement> {
-        let known = self.returns.iter().map(|back| ItemMovement {
-            kind: match &back.replacement {
-                Some((kind, _)) => kind.name(),
-                None if back.is_failed_payment() => "failed payment",
-                None => "return",
-            },
-            units: back.row.quantity,
-            time_ms: Some(back.row.ended_ms),
-        });
-        let rest =
-            ItemMovement { kind: "taken back", units: self.unexplained_units(), time_ms: None };
-        known.chain([rest]).filter(|movement| movement.units > 0).collect()
     }
 
     /// A few words for each thing that has happened, such as "1 exchanged".

@@ -187,7 +187,8 @@ fn a_delivery_adds_to_the_stock_as_it_is_by_then() {
     apply(&shop, LIVE, "", "applied");
     let mut form = read_drop_text(&shop.run("sluice drop export drop")).unwrap();
     shop.run("sluice product write-off A 30");
-    form.set_delivery(&"A".into(), 20, None);
+    form.add_delivery(&"A".into(), 12, "DN-1".into());
+    form.add_delivery(&"A".into(), 8, "DN-2".into());
     with_drop(&shop, "drop", async |drop| {
         let options = PlanOptions { is_by_staff: true, ..PlanOptions::default() };
         let plan = DropPlan::read(drop.client, &form, &options).await.unwrap();

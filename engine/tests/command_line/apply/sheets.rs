@@ -2,8 +2,6 @@
 
 use serde_json::Value;
 use sluice_client::Utc;
-use sluice_testkit::harness::run;
-use sluice_testkit::until;
 
 use super::{apply, assert_says, buy, free, with_drop};
 use crate::aged_shop::aged_shop;
@@ -178,11 +176,11 @@ fn the_accountant_gets_her_list_in_the_terminal() {
     shop.run(&format!("{settle} pay-1"));
     shop.expect(&format!("{settle} pay-2"), 1, "refund");
     let line = format!("sluice drop payments drop --ops {}", shop.node.ops);
-    run(until("the refund", async || shop.run(&line).contains("pay-2")));
     let csv = shop.run(&line);
     let row = |payment| csv.lines().find(|row| row.contains(payment)).unwrap();
     assert!(row("pay-1").starts_with("sale,") && row("pay-2").starts_with("refund,"), "{csv}");
-    assert!(row("pay-1").contains(",ada,A,1,") && row("pay-2").contains(",ada,A,0,"), "{csv}");
+    let has = |payment, sold| row(payment).contains(&format!(",ada,1 × A,{sold},"));
+    assert!(has("pay-1", 1) && has("pay-2", 0), "{csv}");
     shop.expect(&line.replace("payments drop", "payments typo"), 1, "not_found");
 }
 

@@ -88,7 +88,7 @@ impl ModelApplier<'_> {
     /// Returns the number of things that had texts of the user.
     pub(super) fn erase(&mut self, user: u64) -> u64 {
         let is_personal = |texts: TextFields<'_>| texts != texts.without_person();
-        let mut erased = 0;
+        let mut erased = self.erase_name_in_refunds(user);
         self.state.forgettings.push((user, self.state.sequence, self.at.index));
         for id in self.ids_of(user) {
             if is_personal(self.state.texts(self.state.records[&id].texts)) {

@@ -50,7 +50,7 @@ pub enum DropSubcommand {
     Show(DropNameArgs),
     /// Show what a drop has sold
     Results(results::DropResultsArgs),
-    /// Print its sales and refunds with their payments, as CSV for an accountant
+    /// Print each sale, refund and return with its payment, as CSV for an accountant
     Payments(payments::DropPaymentsArgs),
     /// Show the carts that wait for each product, and why they get no offer
     Waiting(waiting::DropWaitingArgs),

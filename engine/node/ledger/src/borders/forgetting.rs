@@ -85,6 +85,7 @@ impl EntryApplier<'_, '_> {
         self.log.claims_mut().erase_name(user);
         let mut erased = self.groups.erase_dead_letters(is_own);
         erased += u64::from(self.limits.erase_ban_texts(user));
+        erased += self.orders.erase_name_in_refunds(user);
         for slot in slots.iter().copied() {
             let stored = Texts::from(self.orders.texts().get(slot));
             let texts = stored.fields();

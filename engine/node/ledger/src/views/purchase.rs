@@ -286,6 +286,18 @@ impl<'a> Purchase<'a> {
         is_own.then_some(head)
     }
 
+    /// The same, or the sold order that this version has become. That can be folded, or have the
+    /// reference of another payment.
+    pub(crate) fn paid_for(self, reference: Reference) -> Option<u32> {
+        let orders = self.book.orders;
+        self.version_of(reference).or_else(|| {
+            let sold = self.sale()?;
+            let place = (self.cart.last.as_ref()?.id.number, orders.order(sold).version());
+            let is_own = place == (reference.number(), reference.version());
+            (is_own || orders.reference(sold) == Some(reference)).then_some(sold)
+        })
+    }
+
     /// The first portion of a changed order can outlast the others.
     fn is_in_time(self, head: u32) -> bool {
         let orders = self.book.orders;

@@ -1,4 +1,5 @@
-//! The changes of support. Each is safe to repeat.
+//! The changes of support. Each is safe to repeat. One that takes units from an order names in
+//! `seen` how many had left it on the page, so that nobody takes them twice.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,14 +7,17 @@ use sluice_access::role::Permission;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
     BanTerms, CancelOutcome, Client, ExtendOutcome, ForgetOutcome, ReplaceOutcome, Replacement,
-    ReservationKey, ReservationState, Return, UserKey,
+    ReservationKey, ReservationState, Return, Status, UserKey,
 };
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 use sluice_support::{OrderObstacle, REASON_SUPPORT, find_order};
 
-use super::reads::OrderName;
+use super::reads::{OrderName, is_forgotten};
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
+
+const CHANGED_MEANWHILE: &str = "Units have left this order since the page was loaded, by your \
+    earlier attempt or through a colleague. Nothing more was changed.";
 
 #[derive(Debug, Deserialize)]
 #[serde(tag = "action", rename_all = "snake_case")]
@@ -28,8 +32,7 @@ pub(crate) enum SupportChange {
         order: ReservationKey,
     },
     Return {
-        #[serde(deserialize_with = "parsed")]
-        id: ReservationKey,
+        seen: u64,
         #[serde(deserialize_with = "parsed")]
         order: ReservationKey,
         #[serde(deserialize_with = "parsed")]
@@ -39,6 +42,7 @@ pub(crate) enum SupportChange {
     },
     /// Gives the customer `new_items` for `items`.
     Exchange {
+        seen: u64,
         #[serde(deserialize_with = "parsed")]
         id: ReservationKey,
         #[serde(deserialize_with = "parsed")]
@@ -60,6 +64,7 @@ pub(crate) enum SupportChange {
         reason: String,
     },
     Transfer {
+        seen: u64,
         #[serde(deserialize_with = "parsed")]
         id: ReservationKey,
         #[serde(deserialize_with = "parsed")]
@@ -137,13 +142,13 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
         SupportChange::Return { items, .. } if items.is_empty() => {
             Err(ConsoleError::invalid("Enter at least one unit that has come back."))
         }
-        SupportChange::Return { id, order, customer, items, writes_off } => {
-            let request = Return::new(order).with_id(id).user(customer).write_off(*writes_off);
-            let request =
-                items.iter().fold(request, |it, (product, units)| it.item(product, *units));
-            ConsoleError::check(&client.return_units(&request).await?.outcome)
+        SupportChange::Return { seen, order, customer, items, writes_off } => {
+            let request = Return::new(order).user(customer).write_off(*writes_off);
+            let request = items.iter().fold(request, |it, (sku, units)| it.item(sku, *units));
+            take_back(client, request, order, *seen).await
         }
         SupportChange::Exchange {
+            seen,
             id,
             order,
             customer,
@@ -153,6 +158,7 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
             is_after_closing,
             staff_reason,
         } => {
+            check_seen(client, order, *seen).await?;
             let request = Replacement::exchange(order, new_items.iter().cloned());
             let request = request.write_off(*writes_off).after_closing(*is_after_closing);
             let request = staff_reason.iter().fold(request, Replacement::by_staff);
@@ -163,31 +169,72 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
             let request = Replacement::staff_order(customer, items.iter().cloned(), reason);
             sell(client, &request.with_id(id), true).await
         }
-        SupportChange::Transfer { id, order, customer, items, to, keeps_limit } => {
+        SupportChange::Transfer { seen, id, order, customer, items, to, keeps_limit } => {
+            check_seen(client, order, *seen).await?;
             let request = Replacement::transfer(order, to).keep_limit(*keeps_limit);
             let request = giving_up(request.with_id(id).user(customer), items)?;
             check_replaced(&client.replace_order(&request).await?.outcome)
         }
         SupportChange::Ban { customer, reason, until_ms } => {
             let terms = BanTerms { until_ms: *until_ms, reason: *reason, cancels_holds: true };
-            ConsoleError::check(
-                &client.add_named_bans(&[(customer.clone(), terms)]).await.remove(0)?,
-            )
+            ban(desk, customer, terms).await
         }
-        SupportChange::Forget { customer } => match client.forget_user(&customer.0).await? {
-            outcome @ ForgetOutcome::Done { erased: 0, .. } => {
-                Err(ConsoleError::refused(outcome.report().explanation()))
-            }
-            ForgetOutcome::Done { group: Some(_), .. } => Err(ConsoleError::refused(
-                "Sluice has forgotten the customer, but one order system does not read this \
-                     news. Ask your engineers to erase the customer there.",
-            )),
-            outcome => ConsoleError::check(&outcome),
-        },
+        SupportChange::Forget { customer } => forget(client, &customer.0).await,
         SupportChange::Unban { customer } => {
             let user = client.stored_user(customer).await?.id();
             ConsoleError::check(&client.remove_bans(&[user]).await.remove(0)?)
         }
+    }
+}
+
+async fn check_seen(client: &Client, order: &ReservationKey, seen: u64) -> ConsoleResult<()> {
+    let Some(found) = find_order(client, order).await? else { return Ok(()) };
+    let items = client.order_of(found).await?.map(|it| it.items).unwrap_or_default();
+    let ordered = items.iter().filter(|item| !item.is_drawn());
+    match ordered.map(|item| u64::from(item.returned)).sum::<u64>() == seen {
+        true => Ok(()),
+        false => Err(ConsoleError::outdated(CHANGED_MEANWHILE)),
+    }
+}
+
+/// All who have seen the same state choose the same id, so the ledger makes only one of their
+/// returns. A refusal uses an id up.
+async fn take_back(
+    client: &Client,
+    request: Return,
+    order: &ReservationKey,
+    seen: u64,
+) -> ConsoleResult<()> {
+    let id_of = |nth: u32| ReservationKey::from(format!("return-{}-{seen}-{nth}", order.id()));
+    let mut nth = 0;
+    while find_order(client, &id_of(nth)).await?.is_some() {
+        nth += 1;
+    }
+    check_seen(client, order, seen).await?;
+    let outcome = client.return_units(&request.with_id(id_of(nth))).await?.outcome;
+    if outcome.report().status.name() == Status::IdConflict.name() {
+        return Err(ConsoleError::outdated(CHANGED_MEANWHILE));
+    }
+    ConsoleError::check(&outcome)
+}
+
+/// A ban must not store a forgotten name again.
+async fn ban(desk: &StaffDesk<'_>, customer: &UserKey, terms: BanTerms) -> ConsoleResult<()> {
+    let is_forgotten = is_forgotten(desk, customer).await?;
+    let user = if is_forgotten { customer.id().into() } else { customer.clone() };
+    ConsoleError::check(&desk.client.add_named_bans(&[(user, terms)]).await.remove(0)?)
+}
+
+async fn forget(client: &Client, customer: &UserKey) -> ConsoleResult<()> {
+    match client.forget_user(customer).await? {
+        outcome @ ForgetOutcome::Done { erased: 0, .. } => {
+            Err(ConsoleError::refused(outcome.report().explanation()))
+        }
+        ForgetOutcome::Done { group: Some(_), .. } => Err(ConsoleError::refused(
+            "Sluice has forgotten the customer, but one order system does not read this news. Ask \
+             your engineers to erase the customer there.",
+        )),
+        outcome => ConsoleError::check(&outcome),
     }
 }
 

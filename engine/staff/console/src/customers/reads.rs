@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_access::role::Permission;
 use sluice_client::{
-    Error, ProductKey, ReservationKey, ReservationState, UserKey, new_reservation_id,
+    Error, Lookup, ProductKey, ReservationKey, ReservationState, UserKey, new_reservation_id,
 };
 use sluice_support::{CustomerStory, PurchaseExplanation, PurchaseQuestion, SupportWords};
 
@@ -38,7 +38,10 @@ pub(crate) struct AskedPurchase {
 pub(crate) struct CustomerPage {
     #[serde(flatten)]
     pub(super) story: CustomerStory,
-    /// A return that is sent again from the same page has the same id, so it happens once.
+    /// The number under which the ledger has the customer.
+    number: String,
+    is_forgotten: bool,
+    /// A new order that is sent again from the same page has the same id, so it happens once.
     return_id: String,
 }
 
@@ -68,7 +71,24 @@ pub(crate) async fn customer(
     let gap = gap_in_refunds(desk).await?;
     let is_own = |reference, _: &str, payer| payer == Some(user) || story.has_cart_of(reference);
     story.add_payments(tell_unsold(desk, &words, is_own), gap);
-    Ok(CustomerPage { story, return_id: new_reservation_id().to_string() })
+    Ok(CustomerPage {
+        story,
+        number: user.0.to_string(),
+        is_forgotten: is_forgotten(desk, &name.customer).await?,
+        return_id: new_reservation_id().to_string(),
+    })
+}
+
+/// Whether a name leads to orders, and none of them has it any more.
+pub(super) async fn is_forgotten(desk: &StaffDesk<'_>, user: &UserKey) -> Result<bool, Error> {
+    use ReservationState::{Cancelled, Confirmed, Expired, Held};
+    if desk.client.stored_user(user).await?.text().is_none() {
+        return Ok(false);
+    }
+    let mut orders = desk.client.look_up(&Lookup::of_user(user)).await?.unwrap_or_default();
+    orders.reservations.retain(|it| matches!(it.state, Held | Confirmed | Cancelled | Expired));
+    let is_nameless = orders.reservations.iter().all(|it| it.user_key().text().is_none());
+    Ok(is_nameless && !orders.reservations.is_empty() && orders.next.is_none())
 }
 
 /// An order is shown on the page of its customer.

@@ -10,7 +10,7 @@ use sluice_client::{
     Error, Lookup, NamedReservation, Reference, ReservationKey, SaleName, UserKey,
 };
 use sluice_protocol::cart::cart_order_id;
-use sluice_support::{SupportWords, ToldPayment, find_order};
+use sluice_support::{KnownRefund, SupportWords, ToldPayment, find_order};
 
 use super::reads::{self, CustomerName, CustomerPage};
 use crate::desk::StaffDesk;
@@ -37,6 +37,8 @@ pub(crate) struct SearchResults {
     products: FoundNames,
     /// Those that have bought nothing.
     payments: Vec<ToldPayment>,
+    /// The number of the customer with this name, if Sluice has forgotten the name.
+    forgotten: Option<String>,
     has_index: bool,
     /// Whether the index has the newest orders.
     is_current: bool,
@@ -73,6 +75,11 @@ pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
         // Only the leader knows the last event. This node may lag, or still replay its log.
         desk.client.stream_bounds()
     )?;
+    let forgotten = match &customer {
+        Some(user) => reads::is_forgotten(desk, user).await?.then(|| user.id().0.to_string()),
+        None => None,
+    };
+    let customer = customer.filter(|_| forgotten.is_none()).map(|user| user.to_string());
     let titled = desk.titles().await?.find(text, FOUND_MAX + 1);
     let indexed = desk.index.map(StaffIndex::names).unwrap_or_default();
     let payments = unsold_payments(desk, text, order.as_ref());
@@ -90,6 +97,7 @@ pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
         customers: list(NameKind::Customer, customer, Vec::new()),
         orders: list(NameKind::Order, order.map(|it| it.order_key().to_string()), Vec::new()),
         payments,
+        forgotten,
         products: list(
             NameKind::Product,
             product.map(|key| key.to_string()),
@@ -107,7 +115,7 @@ pub(crate) async fn tell(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
     let order = exact_order(desk, text).await?;
     let customer = match &order {
         Some(order) => (order.user.0 != 0).then(|| order.user_key()),
-        None => exact_customer(desk, text).await?.and_then(|name| name.parse().ok()),
+        None => exact_customer(desk, text).await?,
     };
     let mut found = FoundStory {
         is_found: customer.is_some(),
@@ -144,16 +152,16 @@ fn unsold_payments(
     let words = SupportWords { time: &time, ban_reasons: desk.ban_reasons };
     let reference = text.parse().ok().or(order.and_then(|order| order.texts.reference()));
     let cart = reference.map_or(cart_order_id(text, 1).id(), |it: Reference| it.cart());
-    tell_unsold(desk, &words, |paid, id, _| paid.cart() == cart || id == text)
+    tell_unsold(desk, &words, |paid, id, _| paid.cart() == cart || id.eq_ignore_ascii_case(text))
 }
 
 /// Many shops write addresses in small letters.
-async fn exact_customer(desk: &StaffDesk<'_>, text: &str) -> Result<Option<String>, Error> {
+async fn exact_customer(desk: &StaffDesk<'_>, text: &str) -> Result<Option<UserKey>, Error> {
     let mut spellings = vec![text.to_owned(), text.to_lowercase()];
     spellings.dedup();
     for user in spellings.iter().filter_map(|name| name.parse::<UserKey>().ok()) {
         if is_known(desk, &user).await? {
-            return Ok(Some(user.to_string()));
+            return Ok(Some(user));
         }
     }
     Ok(None)
@@ -164,7 +172,9 @@ async fn exact_customer(desk: &StaffDesk<'_>, text: &str) -> Result<Option<Strin
 async fn is_known(desk: &StaffDesk<'_>, user: &UserKey) -> Result<bool, Error> {
     let page = desk.client.look_up(&Lookup::of_user(user).limit(1)).await?.unwrap_or_default();
     let drops = DropCalls { client: desk.client, name: SaleName::NONE };
+    let has_paid = |it: &KnownRefund| it.hold.as_ref().is_some_and(|hold| hold.user == user.id());
     Ok(!page.reservations.is_empty()
+        || desk.index.is_some_and(|index| index.refunds().iter().any(has_paid))
         || desk.client.ban_of(user).await?.is_some()
         || !desk.client.line_visits(user.id()).await?.is_empty()
         || !desk.client.recent_refusals(user.id()).await?.is_empty()
@@ -180,11 +190,12 @@ async fn exact_order(desk: &StaffDesk<'_>, text: &str) -> Result<Option<NamedRes
     if let Some(index) = desk.index {
         orders.extend(index.names().shelf(NameKind::Payment).look_up(text));
         let refunds = index.refunds();
-        let refunded = refunds.iter().rev().find(|refund| *refund.payment == *text);
+        let refunded =
+            refunds.iter().rev().find(|refund| refund.payment.eq_ignore_ascii_case(text));
         carts.extend(refunded.map(|refund| refund.reference.cart().into()));
     }
     let unknown = desk.published.unknown_payments.load_full();
-    let unknown = unknown.iter().find(|payment| payment.id() == text.as_bytes());
+    let unknown = unknown.iter().find(|payment| payment.id().eq_ignore_ascii_case(text.as_bytes()));
     carts.extend(unknown.map(|payment| payment.reference().cart().into()));
     for id in orders.iter().filter_map(|order| order.parse().ok()) {
         if let Some(order) = unless_invalid(find_order(desk.client, &id).await)?.flatten() {

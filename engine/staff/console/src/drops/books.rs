@@ -1,270 +1,324 @@
-//! The sales, returns and refunds of a drop with their payments, for an accountant. The refunds
-//! come first, and then one product after the other. A page shows one part, and the spreadsheet
-//! joins all.
+//! Each movement of money with its payment, its customer and its goods, for an accountant. The
+//! rows come from one frozen ledger, the oldest first. A list that may lack rows is an error.
+//!
+//! Units belong to the list of the drop in which they were bought, also after an exchange. So the
+//! lists of all drops and that of the goods outside drops have each unit once.
 
-use std::collections::BTreeSet;
-use std::time::Instant;
+use std::collections::HashSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{
-    Error, Lookup, NamedReservation, ProductId, ProductKey, ReservationKey, ReservationState,
-};
+use sluice_client::ProductKey;
+use sluice_core::ledger::image::{Books, MovedItem, Movement, MovementKind, MovementPlace};
+use sluice_drop::ShopZone;
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
-use sluice_protocol::DropRound;
-use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
-use sluice_support::{ItemTrail, KnownRefund};
+use sluice_support::explain_refund;
 
-use super::figures::{ChosenRound, ProductFigures, ShownDrop};
+use super::figures::{ChosenRound, ShownDrop};
 use super::overview::DropName;
-use super::winners::{PART_TIME, ROWS_PER_READ, as_text};
-use crate::desk::{StaffDesk, parsed};
+use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::payments::gap_in_refunds;
 
-const PAGE_LEN: u32 = 50;
+const PAGE_LEN: usize = 50;
 
-/// No product has this number.
-const REFUNDS: u64 = 0;
+/// Each part of a spreadsheet reads the whole ledger, so there are at most this many.
+const PARTS_MAX: usize = 32;
+const PART_ROWS_MIN: usize = 50_000;
 
 #[derive(Deserialize)]
 pub(crate) struct BooksQuery {
-    #[serde(flatten)]
-    name: DropName,
+    /// `None` for the whole shop, or for its goods outside drops.
+    sale: Option<String>,
     round: Option<ChosenRound>,
+    #[serde(default)]
+    outside_drops: bool,
+    /// Only the purchases from this time on, each with all that has happened to it.
+    since: Option<String>,
     /// `None` for the first part.
-    from: Option<BooksCursor>,
+    from: Option<MovementPlace>,
     #[serde(default)]
     as_csv: bool,
 }
 
-#[derive(Clone, Copy, Deserialize, Serialize, JsonSchema)]
-struct BooksCursor {
-    #[serde(deserialize_with = "parsed", serialize_with = "as_text")]
-    #[schemars(with = "String")]
-    product: u64,
-    row: u32,
-}
-
-#[derive(Default, Serialize, JsonSchema)]
+#[derive(Serialize, JsonSchema)]
 pub(crate) struct BooksPart {
     /// Empty in a spreadsheet.
     rows: Vec<BookRow>,
     csv: String,
     row_count: usize,
+    /// Those of the whole list.
+    sums: BookSums,
     is_drop: bool,
-    /// Why rows can be missing.
-    gaps: BTreeSet<String>,
-    next: Option<BooksCursor>,
+    next: Option<MovementPlace>,
 }
 
-#[derive(Clone, Default, Serialize, JsonSchema)]
+#[derive(Serialize, JsonSchema)]
 struct BookRow {
-    /// `sale`, `refund`, `order by staff`, or the kind of a movement.
     kind: &'static str,
     time_ms: Option<u64>,
     payment: String,
     reference: String,
     order: String,
     customer: String,
-    product: String,
-    /// Negative for units that have come back. A refund has none.
-    units: i64,
+    goods: String,
+    sold: u64,
+    back: u64,
     remark: String,
 }
 
-struct BookReader<'a> {
-    desk: &'a StaffDesk<'a>,
-    shown: ShownDrop,
-    products: BTreeSet<u64>,
-    rows_per_read: u32,
-    part: BooksPart,
+#[derive(Default, Serialize, JsonSchema)]
+struct BookSums {
+    /// With the orders by staff.
+    sales: RowSum,
+    returns: RowSum,
+    failed_payments: RowSum,
+    refunds: u64,
+    /// The units that customers have now, by the drop in which they count after all exchanges.
+    /// `None` unless the list has all purchases.
+    in_results: Option<u64>,
+}
+
+#[derive(Default, Serialize, JsonSchema)]
+struct RowSum {
+    rows: u64,
+    units: u64,
+}
+
+enum BookScope {
+    Shop,
+    OutsideDrops,
+    /// With the units that its results have as sold or returned.
+    Drop(Box<ShownDrop>, u64),
+    StoredSale(u64, HashSet<ProductKey>),
+}
+
+struct BookReader {
+    books: Books,
+    scope: BookScope,
+    since_ms: u64,
+    zone: ShopZone,
 }
 
 pub(crate) async fn read(desk: &StaffDesk<'_>, query: BooksQuery) -> ConsoleResult<BooksPart> {
-    let sale = query.name.read(desk.client).await?;
-    let shown = ShownDrop::read(desk.client, sale, query.round).await?;
-    let figures = shown.figures(desk.client).await?.products;
-    let sold = products_with_sales(desk, &figures).await?;
-    let mut reader = BookReader {
-        desk,
-        shown,
-        products: figures.iter().map(|it| it.id.0).collect(),
-        rows_per_read: if query.as_csv { ROWS_PER_READ } else { PAGE_LEN },
-        part: BooksPart::default(),
+    let since = query.since.as_deref().map_or(Ok(0), |time| desk.zone.read(time));
+    let since_ms = since.map_err(ConsoleError::invalid)?;
+    let scope = BookScope::read(desk, &query).await?;
+    let zone = desk.zone.clone();
+    let read = move |image, now_ms| {
+        let reader = BookReader { books: Books::new(image), scope, since_ms, zone };
+        reader.check_complete(now_ms).map(|()| reader.part(&query))
     };
-    let first_from = |id| Some(BooksCursor { product: *sold.range(id..).next()?, row: 0 });
-    let mut next = query.from.or(Some(BooksCursor { product: REFUNDS, row: 0 }));
-    let started = Instant::now();
-    while let Some(at) = next {
-        let row = match at.product {
-            REFUNDS => reader.read_refunds(at.row).await?,
-            _ => reader.read_sales(at).await?,
+    desk.read_ledger(read).await?
+}
+
+impl BookScope {
+    async fn read(desk: &StaffDesk<'_>, query: &BooksQuery) -> ConsoleResult<Self> {
+        let Some(sale) = query.sale.clone() else {
+            return Ok(if query.outside_drops { Self::OutsideDrops } else { Self::Shop });
         };
-        next = row
-            .map(|row| BooksCursor { row, ..at })
-            .or(at.product.checked_add(1).and_then(first_from));
-        let is_full = match query.as_csv {
-            true => started.elapsed() > PART_TIME,
-            false => reader.part.rows.len() >= PAGE_LEN as usize,
-        };
-        if is_full {
-            break;
+        let sale = DropName { sale }.read(desk.client).await?;
+        let shown = ShownDrop::read(desk.client, sale, query.round).await?;
+        let figures = shown.figures(desk.client).await?;
+        if shown.is_drop() {
+            return Ok(Self::Drop(Box::new(shown), figures.sum(|it| it.sold + it.returned)));
         }
+        let products = figures.products.into_iter().map(|it| it.key).collect();
+        Ok(Self::StoredSale(shown.begins_ms(), products))
     }
-    let mut part = BooksPart {
-        next,
-        row_count: reader.part.rows.len(),
-        is_drop: reader.shown.is_drop(),
-        ..reader.part
-    };
-    if query.as_csv {
-        part.csv = csv_of(desk, &std::mem::take(&mut part.rows), query.from.is_none());
-    }
-    Ok(part)
 }
 
-/// The results of a drop have no trace of a failed payment, but the counters of its product do.
-async fn products_with_sales(
-    desk: &StaffDesk<'_>,
-    figures: &[ProductFigures],
-) -> ConsoleResult<BTreeSet<u64>> {
-    let ordered = figures.iter().filter(|it| !it.is_capacity);
-    let (sold, others): (Vec<&ProductFigures>, Vec<_>) =
-        ordered.partition(|it| it.units.sold + it.units.returned > 0);
-    let others: Vec<_> = others.iter().map(|it| ProductKey::from(it.id)).collect();
-    let others = desk.client.find_products(&others).await?.into_iter().flatten();
-    let failed = others.filter(|it| it.returned > 0).map(|it| it.id.0);
-    Ok(sold.iter().map(|it| it.id.0).chain(failed).collect())
-}
-
-impl BookReader<'_> {
-    /// Returns where the further refunds are, if there are any.
-    async fn read_refunds(&mut self, from: u32) -> ConsoleResult<Option<u32>> {
-        self.part.gaps.extend(gap_in_refunds(self.desk).await?.map(str::to_owned));
-        let Some(index) = self.desk.index else { return Ok(None) };
-        let is_own = |refund: &&KnownRefund| match &refund.hold {
-            Some(hold) if self.shown.is_drop() => self.covers(hold.round),
-            Some(hold) => self.covers(hold.round) && self.products.contains(&hold.product.0),
-            None => refund.time_ms >= self.shown.begins_ms(),
-        };
-        let len = self.rows_per_read as usize;
-        let refunds: Vec<_> = index
-            .refunds()
-            .iter()
-            .filter(is_own)
-            .skip(from as usize)
-            .take(len + 1)
-            .cloned()
-            .collect();
-        for refund in refunds.iter().take(len) {
-            let mut row = refund_row(refund);
-            // Only the ledger has the name of a person.
-            if let Ok(order) = row.order.parse::<ReservationKey>() {
-                match self.desk.client.order(&order).await {
-                    Ok(Some(item)) => {
-                        row.customer = item.user_key().to_string();
-                        row.product = item.product_key().to_string();
-                    }
-                    Ok(None) | Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => {}
-                    Err(error) => return Err(error.into()),
-                }
+impl BookReader {
+    /// Whether its units belong to the sums.
+    fn counts(&self, item: &MovedItem) -> bool {
+        match &self.scope {
+            BookScope::Shop => true,
+            BookScope::OutsideDrops => item.round.is_none(),
+            BookScope::Drop(shown, _) => shown.covers(item.round),
+            BookScope::StoredSale(_, products) => {
+                item.round.is_none() && products.contains(&self.books.product(item))
             }
-            self.part.rows.push(row);
         }
-        Ok((refunds.len() > len).then_some(from + self.rows_per_read))
     }
 
-    /// Returns where the further sales of the product are, if it has any.
-    async fn read_sales(&mut self, at: BooksCursor) -> ConsoleResult<Option<u32>> {
-        let client = self.desk.client;
-        let lookup = Lookup::of_product(ProductId(at.product)).state(ReservationState::Confirmed);
-        let page = client.look_up(&lookup.cursor(at.row).limit(self.rows_per_read)).await?;
-        let page = page.ok_or_else(|| ConsoleError::unavailable("A product is missing."))?;
-        let mut items = page.reservations;
-        items.retain(|item| !item.is_drawn() && self.covers(item.texts.round()));
-        items.sort_by_key(|item| item.sequence);
-        // A trail costs reads, and most sales have none.
-        let others: Vec<_> = items.iter().filter(|item| !is_plain_sale(item)).cloned().collect();
-        let mut trails = ItemTrail::read_all(client, &others).await?.into_iter();
-        for item in &items {
-            let trail = if is_plain_sale(item) { None } else { trails.next() };
-            self.part.rows.extend(sale_rows(item, trail.as_ref()));
+    /// Testers pay with real money, so a drop lists its trials. Its sums leave them out.
+    fn lists(&self, item: &MovedItem) -> bool {
+        let BookScope::Drop(shown, _) = &self.scope else { return self.counts(item) };
+        let is_own = item.round.is_some_and(|round| round.drop == shown.sale.name);
+        self.counts(item) || (is_own && shown.only.is_none())
+    }
+
+    fn has(&self, movement: Movement<'_>) -> bool {
+        let (bought_ms, ..) = movement.purchase().unwrap_or(movement).place();
+        let items = movement.items();
+        let new_items = movement.new_order().map(Movement::items).unwrap_or_default();
+        bought_ms >= self.since_ms
+            && ((items.is_empty() && bought_ms >= self.begins_ms())
+                || items.into_iter().any(|item| self.lists(&movement.bought_item(item)))
+                || new_items.iter().any(|item| self.lists(item)))
+    }
+
+    fn begins_ms(&self) -> u64 {
+        match &self.scope {
+            BookScope::Shop | BookScope::OutsideDrops => 0,
+            BookScope::Drop(shown, _) => shown.begins_ms(),
+            BookScope::StoredSale(begins_ms, _) => *begins_ms,
         }
-        if page.remembers_from_ms > self.shown.begins_ms() {
-            let time = self.desk.zone.format_seconds(page.remembers_from_ms);
-            self.part.gaps.insert(format!("Sales from before {time} can be missing."));
+    }
+
+    /// A part of a bundle is no unit of its own.
+    fn units(&self, movement: Movement<'_>) -> u64 {
+        let items = movement.items().into_iter();
+        let own = items.filter(|it| !it.is_part && self.counts(&movement.bought_item(*it)));
+        own.map(|item| u64::from(item.units)).sum()
+    }
+
+    fn check_complete(&self, now_ms: u64) -> ConsoleResult<()> {
+        let from_ms = self.books.complete_from_ms(now_ms);
+        if from_ms <= self.since_ms || (!self.books.is_short_of_space(now_ms) && self.has_results())
+        {
+            return Ok(());
         }
-        Ok(page.next)
+        let time = self.zone.format(from_ms.next_multiple_of(1000));
+        let why = format!(
+            "Sluice has forgotten purchases from before {time}, so the list could lack rows. Your \
+             order system has them. Ask for the purchases since \"{time}\"."
+        );
+        Err(ConsoleError::refused(why).at(vec!["since".to_owned(), time]))
     }
 
-    fn covers(&self, round: Option<DropRound>) -> bool {
-        self.shown.covers(round) && round.is_some() == self.shown.is_drop()
+    /// Whether the orders explain each unit in the results of the drop, which lack failed payments.
+    fn has_results(&self) -> bool {
+        let BookScope::Drop(_, results) = self.scope else { return false };
+        let failed = self.books.movements().filter(|it| it.kind == MovementKind::FailedPayment);
+        let sum = |items: &mut dyn Iterator<Item = MovedItem>| -> u64 {
+            items.filter(|item| self.counts(item)).map(|item| u64::from(item.units)).sum()
+        };
+        sum(&mut self.books.sold_items()) >= results + sum(&mut failed.flat_map(Movement::items))
     }
-}
 
-/// Whether it is an order of the cart that its reference names, and has all its units.
-fn is_plain_sale(item: &NamedReservation) -> bool {
-    let order = item.order_key();
-    let cart = order.text().and_then(|id| split_cart_order_id(id.as_bytes()));
-    let cart = cart.map(|(name, _)| cart_order_id(name, 1).id());
-    item.returned == 0 && item.texts.reference().is_some_and(|it| Some(it.cart()) == cart)
-}
-
-fn sale_rows(item: &NamedReservation, trail: Option<&ItemTrail>) -> Vec<BookRow> {
-    let staff_reason = item.texts.staff_reason();
-    let sale = BookRow {
-        kind: match trail.and_then(ItemTrail::came_by) {
-            Some(kind) => kind.name(),
-            None if staff_reason.is_some() => "order by staff",
-            None => "sale",
-        },
-        time_ms: Some(item.ended_ms),
-        payment: item.texts.payment().unwrap_or_default().to_owned(),
-        reference: item.texts.reference().map(|it| it.to_string()).unwrap_or_default(),
-        order: item.order_key().to_string(),
-        customer: item.user_key().to_string(),
-        product: item.product_key().to_string(),
-        units: item.quantity.into(),
-        remark: staff_reason.unwrap_or_default().to_owned(),
-    };
-    let movements = trail.map(ItemTrail::movements).unwrap_or_default().into_iter();
-    let back = movements.map(|it| BookRow {
-        kind: it.kind,
-        time_ms: it.time_ms,
-        units: -i64::from(it.units),
-        ..sale.clone()
-    });
-    std::iter::once(sale.clone()).chain(back).collect()
-}
-
-fn refund_row(refund: &KnownRefund) -> BookRow {
-    let doubt = if refund.hold.is_some() { "" } else { "; it may belong to another drop" };
-    BookRow {
-        kind: "refund",
-        time_ms: Some(refund.time_ms),
-        payment: refund.payment.to_string(),
-        reference: refund.reference.to_string(),
-        order: refund.hold.as_ref().map(|hold| hold.order.to_string()).unwrap_or_default(),
-        remark: format!("{}{doubt}", refund.why()),
-        ..BookRow::default()
+    fn part(&self, query: &BooksQuery) -> BooksPart {
+        let mut rest = Vec::from_iter(self.books.movements().filter(|it| self.has(*it)));
+        let sums = self.sums(&rest);
+        let len = if query.as_csv { PART_ROWS_MIN.max(rest.len() / PARTS_MAX) } else { PAGE_LEN };
+        rest.retain(|movement| Some(movement.place()) >= query.from);
+        let has_more = rest.len() > len;
+        let next =
+            has_more.then(|| rest.select_nth_unstable_by_key(len, |it| it.place()).1.place());
+        rest.truncate(len);
+        rest.sort_unstable_by_key(|movement| movement.place());
+        let mut rows = Vec::from_iter(rest.iter().map(|movement| self.row(*movement)));
+        let mut csv = String::new();
+        if query.as_csv {
+            csv = self.csv_of(&std::mem::take(&mut rows), query.from.is_none());
+        }
+        let is_drop = matches!(self.scope, BookScope::Drop(..));
+        BooksPart { rows, csv, row_count: rest.len(), sums, is_drop, next }
     }
-}
 
-fn csv_of(desk: &StaffDesk<'_>, rows: &[BookRow], has_header: bool) -> String {
-    let mut csv = String::new();
-    if has_header {
-        csv.push_str(BYTE_ORDER_MARK);
-        let time = format!("time ({})", desk.zone.name());
-        let first = ["kind", &time, "payment", "reference", "order", "customer", "product"];
-        push_row(&mut csv, first.into_iter().chain(["units sold", "units back", "remark"]));
+    fn sums(&self, movements: &[Movement<'_>]) -> BookSums {
+        let kept = self.books.sold_items().filter(|item| self.counts(item));
+        let kept = kept.map(|item| u64::from(item.units - item.returned));
+        let in_results = (self.since_ms == 0).then(|| kept.sum());
+        let mut sums = BookSums { in_results, ..BookSums::default() };
+        for &movement in movements {
+            if !movement.items().into_iter().any(|it| self.counts(&movement.bought_item(it))) {
+                continue;
+            }
+            let sum = match movement.kind {
+                MovementKind::Sale | MovementKind::StaffOrder => &mut sums.sales,
+                MovementKind::Return | MovementKind::TakenBack => &mut sums.returns,
+                MovementKind::FailedPayment => &mut sums.failed_payments,
+                MovementKind::Refund(_) => {
+                    sums.refunds += 1;
+                    continue;
+                }
+                MovementKind::Replacement(_) => continue,
+            };
+            sum.rows += 1;
+            sum.units += self.units(movement);
+        }
+        sums
     }
-    for row in rows {
-        let time = row.time_ms.map(|ms| desk.zone.format_seconds(ms)).unwrap_or_default();
-        // A spreadsheet would take a cell that starts with a minus for a formula.
-        let [sold, back] = [row.units, -row.units].map(|units| units.max(0).to_string());
-        let first = [row.kind, &time, &row.payment, &row.reference, &row.order, &row.customer];
-        push_row(&mut csv, first.into_iter().chain([&*row.product, &sold, &back, &row.remark]));
+
+    fn row(&self, movement: Movement<'_>) -> BookRow {
+        let units = self.units(movement);
+        let (kind, sold, back) = match movement.kind {
+            MovementKind::Sale => ("sale", units, 0),
+            MovementKind::StaffOrder => ("order by staff", units, 0),
+            MovementKind::Refund(_) => ("refund", 0, 0),
+            MovementKind::Return => ("return", 0, units),
+            MovementKind::FailedPayment => ("failed payment", 0, units),
+            MovementKind::Replacement(kind) => (kind.name(), 0, 0),
+            MovementKind::TakenBack => ("taken back", 0, units),
+        };
+        let (time_ms, ..) = movement.place();
+        let paid = movement.payment();
+        // The money of a return goes to the customer who has paid.
+        let customer = movement.purchase().unwrap_or(movement).user();
+        let (own, others): (Vec<_>, Vec<_>) =
+            movement.items().into_iter().partition(|it| self.lists(&movement.bought_item(*it)));
+        BookRow {
+            kind,
+            time_ms: (movement.kind != MovementKind::TakenBack).then_some(time_ms),
+            payment: paid.map(|it| String::from_utf8_lossy(it.id).into()).unwrap_or_default(),
+            reference: paid.map(|it| it.reference.to_string()).unwrap_or_default(),
+            order: movement.order().map(|it| it.to_string()).unwrap_or_default(),
+            customer: customer.map(|it| it.to_string()).unwrap_or_default(),
+            goods: self.goods(&own),
+            sold,
+            back,
+            remark: self.remarks(movement, &own, &others).join("; "),
+        }
     }
-    csv
+
+    fn remarks(
+        &self,
+        movement: Movement<'_>,
+        own: &[MovedItem],
+        others: &[MovedItem],
+    ) -> Vec<String> {
+        let mut remarks = Vec::from_iter(movement.staff_reason().map(str::to_owned));
+        if let MovementKind::Refund(cause) = movement.kind {
+            remarks.push(explain_refund(cause).to_owned());
+        }
+        if let Some(new) = movement.new_order()
+            && let Some((order, user)) = new.order().zip(new.user())
+        {
+            remarks.push(format!("{user} gets {} in the order {order}", self.goods(&new.items())));
+            remarks.extend(new.staff_reason().map(str::to_owned));
+        }
+        if own.iter().any(|it| movement.bought_item(*it).round.is_some_and(|it| it.is_trial)) {
+            remarks.push("of a trial".to_owned());
+        }
+        if !others.is_empty() {
+            remarks.push(format!("another list has its {}", self.goods(others)));
+        } else if own.is_empty() {
+            remarks.push("its goods are not known, so it is in each list and in no sum".to_owned());
+        }
+        let omitted = Some(movement.omitted_items()).filter(|items| *items > 0);
+        remarks.extend(omitted.map(|items| format!("its cart had {items} more products")));
+        remarks
+    }
+
+    fn goods(&self, items: &[MovedItem]) -> String {
+        let words = |item: &MovedItem| format!("{} × {}", item.units, self.books.product(item));
+        Vec::from_iter(items.iter().map(words)).join(", ")
+    }
+
+    fn csv_of(&self, rows: &[BookRow], has_header: bool) -> String {
+        let mut csv = String::new();
+        if has_header {
+            csv.push_str(BYTE_ORDER_MARK);
+            let time = format!("time ({})", self.zone.name());
+            let first = ["kind", &time, "payment", "reference", "order", "customer", "goods"];
+            push_row(&mut csv, first.into_iter().chain(["units sold", "units back", "remark"]));
+        }
+        for row in rows {
+            let time = row.time_ms.map(|ms| self.zone.format_seconds(ms)).unwrap_or_default();
+            let [sold, back] = [row.sold, row.back].map(|units| units.to_string());
+            let first = [row.kind, &time, &row.payment, &row.reference, &row.order, &row.customer];
+            push_row(&mut csv, first.into_iter().chain([&*row.goods, &sold, &back, &row.remark]));
+        }
+        csv
+    }
 }

@@ -34,9 +34,9 @@ pub(crate) async fn list(desk: &StaffDesk<'_>, name: DropName) -> ConsoleResult<
     };
     let history = shown.calls(desk.client).history().await?;
     let row = |edit: DropEdit| EditRow {
+        changes: describe_edit(&edit),
         time_ms: edit.time_ms,
         author: Some(edit.author).filter(|name| !["", "anonymous"].contains(&name.as_str())),
-        changes: describe_edit(&edit.kind),
     };
     let mut edits: Vec<_> = history.edits().map(row).collect();
     edits.reverse();

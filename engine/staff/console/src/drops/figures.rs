@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use sluice_client::drop_calls::DropCalls;
-use sluice_client::{Client, Opening, Product, ProductId, ProductKey, Sale};
+use sluice_client::{Client, DropPhase, DropState, Opening, Product, ProductId, ProductKey, Sale};
 use sluice_protocol::DropRound;
 use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::{
@@ -43,6 +43,8 @@ pub(super) struct DropFigures {
     pub(super) products: Vec<ProductFigures>,
     /// What can still be ordered. After the end, what is left of the quotas. `None` = no limit.
     pub(super) free: Option<u64>,
+    /// The same, but after the end only as far as the stock has these units now.
+    pub(super) left: Option<u64>,
     /// The products of a sale that an interrupted save has left closed.
     pub(super) unfinished: usize,
 }
@@ -52,6 +54,7 @@ pub(super) struct ProductFigures {
     pub(super) key: ProductKey,
     pub(super) units: DropUnits,
     pub(super) free: Option<u64>,
+    pub(super) left: Option<u64>,
     pub(super) quota: Option<u64>,
     /// What limits the free units.
     pub(super) binds: Vec<Binding>,
@@ -76,6 +79,15 @@ impl ShownDrop {
     /// The round that runs, or else the next one, or else the last one. `None` for a sale.
     pub(super) fn present(&self) -> Option<&RoundView> {
         self.status.as_ref()?.round.as_ref()
+    }
+
+    /// For real buyers. During a trial, the sale of a drop has the times of the trial.
+    pub(super) fn phase(&self) -> DropPhase {
+        let schedule = self.sale.settings.schedule();
+        match &self.status {
+            Some(status) => DropState::new(status, schedule, self.sale.at).phase,
+            None => DropPhase::Closed,
+        }
     }
 
     pub(super) fn is_drop(&self) -> bool {
@@ -144,6 +156,12 @@ impl ShownDrop {
         };
         let of_round = of_slot.as_ref().unwrap_or(&products);
         let bounds = self.bounds(client, of_round).await?;
+        let mut in_stock = None;
+        if self.is_over() {
+            let of_quotas = RoundBounds::of_quotas(of_round, self.shared_quota());
+            in_stock.insert(of_quotas).add_stock(client).await?;
+        }
+        let in_stock = in_stock.as_ref().unwrap_or(&bounds);
         let row = |product: &DropProduct| ProductFigures {
             id: product.id,
             key: product.product.clone(),
@@ -153,6 +171,7 @@ impl ShownDrop {
                 product.results.ordered
             },
             free: bounds.orderable(product),
+            left: in_stock.orderable(product),
             quota: quota_of(product),
             binds: bounds.bindings(product),
             is_capacity: product.is_capacity,
@@ -160,7 +179,8 @@ impl ShownDrop {
             tiers: product.offer.as_ref().map(|offer| offer.tiers.clone()).unwrap_or_default(),
         };
         let products = products.iter().map(row).collect();
-        Ok(DropFigures { products, free: bounds.orderable_together(), unfinished: 0 })
+        let [free, left] = [&bounds, in_stock].map(RoundBounds::orderable_together);
+        Ok(DropFigures { products, free, left, unfinished: 0 })
     }
 
     async fn bounds<'a>(
@@ -201,6 +221,7 @@ async fn figures_of_sale(client: &Client, products: &[Product]) -> ConsoleResult
         key: product.key(),
         units: DropUnits { held: product.held, sold: product.sold, returned: product.returned },
         free: (!product.terms.unlimited).then_some(product.free),
+        left: (!product.terms.unlimited).then_some(product.free),
         quota: None,
         binds: Vec::from_iter((!product.terms.unlimited).then_some(Binding::Stock)),
         is_capacity: false,
@@ -209,9 +230,11 @@ async fn figures_of_sale(client: &Client, products: &[Product]) -> ConsoleResult
     };
     let on_sale = products.iter().filter(|it| !it.retired && !by_parts.contains(&it.id));
     let is_unfinished = |it: &&Product| it.terms.schedule().opening() == Opening::Unfinished;
+    let free = on_sale.map(|it| (!it.terms.unlimited).then_some(it.free)).sum();
     Ok(DropFigures {
         products: products.iter().map(row).collect(),
-        free: on_sale.map(|it| (!it.terms.unlimited).then_some(it.free)).sum(),
+        free,
+        left: free,
         unfinished: products.iter().filter(is_unfinished).count(),
     })
 }

@@ -1,6 +1,8 @@
-//! The *form* of a drop is its file as JSON, with a text for each value. The editor changes the
-//! keys that it knows, and passes the others back. So one reader checks a file and a form, and one
-//! plan serves both.
+//! The *form* of a drop is its file as JSON, with a text for each value. So one reader checks a
+//! file and a form, and one plan serves both.
+//!
+//! The editor sends only what the person has changed, as a JSON merge patch. It applies to the form
+//! as it is by then, so what a colleague has changed meanwhile stays.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -8,10 +10,9 @@ use std::collections::HashSet;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
-use sluice_client::ProductKey;
+use sluice_client::{ProductKey, ReservationKey};
 use sluice_drop::{
-    CountClaim, Doubt, DoubtAnswers, DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema,
-    read_as_json,
+    CountClaim, Doubt, DoubtAnswers, DropError, PlanOptions, drop_schema, read_as_json,
 };
 
 use crate::desk::parsed;
@@ -20,24 +21,31 @@ use crate::error::{ConsoleError, ConsoleResult};
 /// The consumer groups belong to the order systems, so a merchandiser cannot change them.
 const OPERATORS_TABLE: &str = "groups";
 
-#[derive(Serialize)]
-pub(super) struct DropForm(Json);
+#[derive(Clone, Serialize)]
+pub(super) struct DropForm(pub(super) Json);
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct LoadedDrop {
     pub(super) form: DropForm,
-    pub(super) revision: String,
     pub(super) has_ended: bool,
+}
+
+/// The drop from which the editor starts.
+#[derive(Deserialize)]
+pub(crate) struct FormSource {
+    pub(super) sale: String,
+    /// Whether the editor makes another drop from it, which gets the times that were planned.
+    #[serde(default)]
+    pub(super) is_copy: bool,
 }
 
 /// What the editor sends for a review, and for a save.
 #[derive(Deserialize)]
 pub(crate) struct EditedDrop {
+    /// `None` for a drop from an empty form.
+    pub(super) source: Option<FormSource>,
+    /// The merge patch.
     pub(super) form: Map<String, Json>,
-    /// The revision that the editor has loaded. `None` for a new drop.
-    pub(super) loaded: Option<String>,
-    /// The capacities whose places the person has typed.
-    restocked: Vec<String>,
     #[serde(default)]
     pub(super) counts: Vec<UploadedCount>,
     #[serde(default)]
@@ -46,7 +54,7 @@ pub(crate) struct EditedDrop {
     pub(super) planned: Option<String>,
     /// For a save: the doubts of that plan to which the person has agreed.
     #[serde(default)]
-    agreed: Vec<Doubt>,
+    pub(super) agreed: Vec<Doubt>,
 }
 
 /// The unsold units that a product of the form had at some moment.
@@ -58,7 +66,7 @@ pub(super) struct UploadedCount {
     pub(super) taken_ms: u64,
     /// Whether the person has named this moment.
     #[serde(default)]
-    is_dated: bool,
+    pub(super) is_dated: bool,
     /// Whether it is from a file, or the person has entered the sold units in it.
     #[serde(default)]
     is_net: bool,
@@ -79,23 +87,18 @@ pub(super) struct TypedDelivery {
     #[serde(deserialize_with = "parsed")]
     pub(super) product: ProductKey,
     pub(super) units: u32,
-    /// Such as the number of the delivery note.
-    pub(super) id: Option<String>,
+    /// The number of its note, or else a random one. So it counts once.
+    #[serde(deserialize_with = "parsed")]
+    pub(super) id: ReservationKey,
 }
 
 impl EditedDrop {
-    /// A delivery without an id counts once too: a save that has added it has changed the revision.
-    pub(super) fn check_deliveries(&self, revision: &str) -> Option<PlanRemark> {
-        let loaded = self.loaded.as_deref().filter(|it| !it.is_empty()).unwrap_or("0");
-        let text = "has changed since you opened it, so your delivery may be in the stock already. \
-            Load it again, and check the unsold units";
-        (loaded != revision && self.deliveries.iter().any(|it| it.id.is_none()))
-            .then(|| PlanRemark { subject: PlanSubject::Drop, text: text.to_owned() })
-    }
-
     /// The editor shows the whole drop. So what the form lacks or reopens, a person has chosen.
     pub(super) fn options(&self) -> PlanOptions {
-        let restocked: HashSet<_> = self.restocked.iter().map(ProductKey::from).collect();
+        let capacities =
+            self.form.get("capacities").and_then(Json::as_object).into_iter().flatten();
+        let restocked = capacities.filter(|(_, terms)| terms.get("stock").is_some());
+        let restocked: HashSet<_> = restocked.map(|(name, _)| ProductKey::from(name)).collect();
         PlanOptions {
             prunes: true,
             changes_stock: Some(restocked).filter(|keys| !keys.is_empty()),
@@ -120,18 +123,45 @@ impl JsonSchema for DropForm {
         keys.retain(|key, _| {
             ![OPERATORS_TABLE, "stock_file", "each_product"].contains(&key.as_str())
         });
-        let text = json!({ "type": "string" });
-        let table = json!({ "type": "object", "additionalProperties": text });
-        keys["capacities"]["additionalProperties"] = json!({ "anyOf": [text, table] });
+        let table = json!({ "type": "object", "additionalProperties": { "type": "string" } });
+        keys["capacities"]["additionalProperties"] = table;
         Schema::try_from(form).expect("it is an object")
     }
 }
 
-/// The form of an exported file.
+/// The form of an exported file. It lacks the units of products, because a total would undo what
+/// others add or write off.
 pub(super) fn form_of(file: &str) -> DropForm {
     let mut table: toml::Table = file.parse().expect("an exported file is valid");
     table.remove(OPERATORS_TABLE);
-    DropForm(to_json(toml::Value::Table(table)))
+    let mut form = to_json(toml::Value::Table(table));
+    for product in values_at(&mut form, "products").filter_map(Json::as_object_mut) {
+        product.retain(|key, value| key != "stock" || *value == "unlimited");
+    }
+    for capacity in values_at(&mut form, "capacities").filter(|it| it.is_string()) {
+        *capacity = json!({ "stock": capacity.take() });
+    }
+    DropForm(form)
+}
+
+/// Applies a merge patch, as RFC 7396 has it.
+pub(super) fn merge(form: &mut Map<String, Json>, patch: &Map<String, Json>) {
+    for (key, value) in patch {
+        match value {
+            Json::Null => _ = form.remove(key),
+            Json::Object(inner) => {
+                let old = form.get_mut(key).and_then(Json::as_object_mut);
+                let mut table = old.map(std::mem::take).unwrap_or_default();
+                merge(&mut table, inner);
+                form.insert(key.clone(), table.into());
+            }
+            _ => _ = form.insert(key.clone(), value.clone()),
+        }
+    }
+}
+
+fn values_at<'a>(form: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+    form.get_mut(key).and_then(Json::as_object_mut).into_iter().flat_map(Map::values_mut)
 }
 
 /// An error names the field with the mistake.

@@ -8,7 +8,7 @@
 //! - `saving`: loads, plans and saves a drop
 //! - `upload`: the preview of a stock file
 //! - `results`: the page of a drop; `winners`: its paid orders as a spreadsheet
-//! - `books`: its sales and refunds with their payments
+//! - `books`: each movement of its money, or of that of the shop
 //! - `waiting`: the carts that wait for its units
 //! - `slots`, `orders`, `edits`: its lists; `rehearsal`: runs it with a simulated crowd
 

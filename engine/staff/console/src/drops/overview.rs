@@ -4,14 +4,16 @@ use std::cmp::Reverse;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Client, Sale, SchedulePhase};
+use sluice_client::{Client, DropPhase, DropSlot, Sale};
 use sluice_drop::slot_texts;
 use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::{NEVER, RoundView};
+use sluice_protocol::schedule::Schedule;
 
 use super::figures::{DropFigures, ShownDrop};
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::state::ShownState;
 
 /// The list reads all products of each drop on its page.
 const PAGE_LEN: usize = 20;
@@ -41,16 +43,6 @@ pub(crate) struct DropList {
     next: Option<usize>,
 }
 
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum ShownState {
-    Open,
-    Paused,
-    Unscheduled,
-    Scheduled,
-    Ended,
-}
-
 /// The state and the units of a drop. Its times are those of its present round.
 #[derive(Serialize, JsonSchema)]
 pub(super) struct DropOverview {
@@ -71,7 +63,6 @@ pub(super) struct DropOverview {
     revision: u64,
     state: ShownState,
     pause_message: Option<String>,
-    is_called_off: bool,
     slot_ms: Option<u64>,
     presale_ms: Option<u64>,
     opens_ms: Option<u64>,
@@ -84,6 +75,8 @@ pub(super) struct DropOverview {
     is_over: bool,
     is_unlimited: bool,
     free: u64,
+    /// What goes back to the stock at the end, or is there now. `None` if it is unlimited.
+    left: Option<u64>,
     held: u64,
     sold: u64,
     returned: u64,
@@ -91,6 +84,7 @@ pub(super) struct DropOverview {
 
 #[derive(Serialize, JsonSchema)]
 pub(super) struct RoundRow {
+    state: ShownState,
     slot_ms: u64,
     is_trial: bool,
     opens_ms: Option<u64>,
@@ -104,15 +98,6 @@ pub(super) struct RoundRow {
 #[derive(Deserialize)]
 pub(crate) struct DropName {
     pub(super) sale: String,
-}
-
-/// In the order of the list.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum DropStage {
-    Open,
-    Unscheduled,
-    Scheduled,
-    Ended,
 }
 
 impl DropName {
@@ -129,9 +114,11 @@ pub(crate) async fn list(desk: &StaffDesk<'_>, page: DropPage) -> ConsoleResult<
             sales.push(sale);
         }
     }
-    sales.sort_by_key(|sale| match stage_of(sale) {
-        DropStage::Ended => (DropStage::Ended, Reverse(sale.settings.closes_ms), 0),
-        stage => (stage, Reverse(0), sale.settings.opens_ms),
+    sales.sort_by_key(|sale| match schedule_phase(sale) {
+        DropPhase::Open => (0, Reverse(0), sale.settings.opens_ms),
+        DropPhase::Unscheduled => (1, Reverse(0), 0),
+        DropPhase::Scheduled => (2, Reverse(0), sale.settings.opens_ms),
+        _ => (3, Reverse(sale.settings.closes_ms), 0),
     });
     let mut drops = Vec::new();
     for sale in sales.iter().skip(page.from).take(PAGE_LEN) {
@@ -146,13 +133,7 @@ pub(super) fn summary(shown: &ShownDrop, figures: &DropFigures) -> DropOverview 
     let sale = &shown.sale;
     let status = shown.status.as_ref();
     let pause = status.and_then(|status| status.pause.as_ref());
-    let state = match real_stage(shown) {
-        DropStage::Ended => ShownState::Ended,
-        _ if pause.is_some() || has_lost_its_start(shown, figures) => ShownState::Paused,
-        DropStage::Open => ShownState::Open,
-        DropStage::Unscheduled => ShownState::Unscheduled,
-        DropStage::Scheduled => ShownState::Scheduled,
-    };
+    let phase = if has_lost_its_start(shown, figures) { DropPhase::Paused } else { shown.phase() };
     let schedule = sale.settings.schedule();
     let present = shown.present();
     DropOverview {
@@ -175,29 +156,36 @@ pub(super) fn summary(shown: &ShownDrop, figures: &DropFigures) -> DropOverview 
                 || terms.room.is_some_and(|it| it.added.list_opens_ms > 0)
         }),
         revision: status.map_or(0, |status| status.revision),
-        state,
+        state: phase.into(),
         pause_message: pause.map(|pause| pause.message.clone()),
-        is_called_off: status.is_some_and(|status| status.called_off_ms.is_some()),
         slot_ms: present.map(|view| view.round.slot_ms),
         presale_ms: present.filter(|it| it.begins_ms < it.opens_ms).map(|it| it.begins_ms),
         opens_ms: present.map_or(schedule.opening().time_ms(), |view| finite(view.opens_ms)),
         closes_ms: present.map_or(schedule.closing_ms(), |view| finite(view.closes_ms)),
         next_ms: status.and_then(|status| finite(status.following?.opens_ms)),
-        trial: status.and_then(|status| status.trial.as_ref()).map(round_row),
+        trial: status.and_then(|status| status.trial.as_ref()).map(|it| round_row(shown, it)),
         now_ms: sale.at.time_ms,
         limit: sale.per_user_limit,
         products: figures.products.iter().filter(|product| !product.is_capacity).count(),
         is_over: shown.is_over(),
         is_unlimited: figures.free.is_none(),
         free: figures.free.unwrap_or_else(|| limited_free(figures)),
+        left: figures.left,
         held: figures.sum(|units| units.held),
         sold: figures.sum(|units| units.sold),
         returned: figures.sum(|units| units.returned),
     }
 }
 
-pub(super) fn round_row(view: &RoundView) -> RoundRow {
+pub(super) fn round_row(shown: &ShownDrop, view: &RoundView) -> RoundRow {
+    let DropSlot { opens_ms, closes_ms, .. } = DropSlot::of_round(view);
+    let schedule = Schedule::from_fields(opens_ms, closes_ms);
+    let phase = match shown.phase() {
+        phase if phase.is_over() => DropPhase::Closed,
+        phase => DropPhase::of(schedule, phase == DropPhase::Paused, shown.sale.at.time_ms),
+    };
     RoundRow {
+        state: phase.into(),
         slot_ms: view.round.slot_ms,
         is_trial: view.round.is_trial,
         opens_ms: finite(view.opens_ms),
@@ -211,26 +199,14 @@ pub(super) fn round_row(view: &RoundView) -> RoundRow {
 /// Whether a sale has orders, but no start. That is how earlier releases have paused it.
 pub(super) fn has_lost_its_start(shown: &ShownDrop, figures: &DropFigures) -> bool {
     !shown.is_drop()
-        && stage_of(&shown.sale) == DropStage::Unscheduled
+        && shown.phase() == DropPhase::Unscheduled
         && figures.sum(|it| it.held + it.sold + it.returned) > 0
-}
-
-/// The stage for real buyers. During a trial, the sale of a drop has the times of the trial.
-pub(super) fn real_stage(shown: &ShownDrop) -> DropStage {
-    let now_ms = shown.sale.at.time_ms;
-    match shown.present() {
-        None => stage_of(&shown.sale),
-        Some(round) if round.closes_ms <= now_ms => DropStage::Ended,
-        Some(round) if round.opens_ms <= now_ms => DropStage::Open,
-        Some(round) if round.opens_ms == NEVER => DropStage::Unscheduled,
-        Some(_) => DropStage::Scheduled,
-    }
 }
 
 /// A drop runs from its first slot or presale on, also between its slots. A trial does not count.
 async fn is_of_era(client: &Client, sale: &Sale, era: Option<DropEra>) -> ConsoleResult<bool> {
     let Some(era) = era else { return Ok(true) };
-    let has_ended = stage_of(sale) == DropStage::Ended;
+    let has_ended = schedule_phase(sale).is_over();
     if has_ended || era == DropEra::Past {
         return Ok(has_ended && era == DropEra::Past);
     }
@@ -255,13 +231,7 @@ fn finite(time_ms: u64) -> Option<u64> {
     (time_ms != NEVER).then_some(time_ms)
 }
 
-#[warn(clippy::wildcard_enum_match_arm)]
-fn stage_of(sale: &Sale) -> DropStage {
-    match sale.settings.schedule().phase(sale.at.time_ms) {
-        SchedulePhase::Closed => DropStage::Ended,
-        SchedulePhase::Unscheduled => DropStage::Unscheduled,
-        SchedulePhase::Scheduled => DropStage::Scheduled,
-        SchedulePhase::Open => DropStage::Open,
-        _ => DropStage::Unscheduled,
-    }
+/// It needs no further read, and ignores a pause.
+fn schedule_phase(sale: &Sale) -> DropPhase {
+    DropPhase::of(sale.settings.schedule(), false, sale.at.time_ms)
 }

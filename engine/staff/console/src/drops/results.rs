@@ -159,7 +159,7 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleRe
     let trials = rounds.iter().filter(|view| view.round.is_trial);
     Ok(ShownResults {
         drop: summary(&shown, &figures),
-        round: shown.only.and(round).map(round_row),
+        round: shown.only.and(round).map(|view| round_row(&shown, view)),
         refused: refused.map(|it| refused_figures(&it, begins_ms.unwrap_or(0))),
         has_more_tiers: tiers.len() > TIER_ROWS_MAX,
         tiers: tiers.into_iter().take(TIER_ROWS_MAX).collect(),
@@ -224,7 +224,7 @@ fn result_row(product: &ProductFigures, history: Option<ShownHistory<'_>>) -> Re
     ResultRow {
         product: product.key.to_string(),
         is_capacity: product.is_capacity,
-        free: product.free,
+        free: product.left,
         binds: product.binds.iter().map(|binding| binding.name()).collect(),
         held: product.units.held,
         sold: product.units.sold,

@@ -6,17 +6,18 @@ use sluice_drop::{
     Doubt, DropPlan, PlanRemark, PlanSubject, ProblemSeverity, RemarkBlock, SaleProblem,
 };
 
-use super::form::EditedDrop;
+use super::form::{DropForm, EditedDrop};
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::wording::without_commands;
+use crate::wording::{without_commands, without_keys};
 
-const CHANGED_MEANWHILE: &str =
+pub(super) const CHANGED_MEANWHILE: &str =
     "Somebody else has just changed this drop. Nothing was saved. Review the changes again.";
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct ReviewedPlan {
     pub(super) planned: String,
-    pub(super) is_outdated: bool,
+    /// The form of the source as it is now.
+    pub(super) current: Option<DropForm>,
     pub(super) opens_now: bool,
     pub(super) closes_now: bool,
     pub(super) effects: Vec<String>,
@@ -46,8 +47,12 @@ pub(super) struct ReviewProblem {
 pub(crate) struct SavedDrop {}
 
 /// The plan is one that was made for the save.
-pub(super) fn check_reviewed(edited: &EditedDrop, plan: &DropPlan) -> ConsoleResult<()> {
-    if edited.planned.as_ref() != Some(&plan.revision()) {
+pub(super) fn check_reviewed(
+    edited: &EditedDrop,
+    plan: &DropPlan,
+    state: &str,
+) -> ConsoleResult<()> {
+    if edited.planned.as_deref() != Some(state) {
         return Err(ConsoleError::refused(CHANGED_MEANWHILE));
     }
     if !plan.obstacles.is_empty() || !plan.doubts.is_empty() {
@@ -71,7 +76,7 @@ pub(super) fn review_blocks(remarks: &[PlanRemark]) -> Vec<ReviewBlock> {
             PlanSubject::Product(key) => key.to_string(),
             PlanSubject::Group(name) => format!("The consumer group {name}"),
         };
-        let texts = block.texts.iter().map(|text| without_commands(text));
+        let texts = block.texts.iter().map(|text| without_keys(&without_commands(text)));
         ReviewBlock { subjects: block.subjects.iter().map(name).collect(), texts: texts.collect() }
     };
     RemarkBlock::group(remarks).into_iter().map(block).collect()

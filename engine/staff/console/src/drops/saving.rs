@@ -1,22 +1,25 @@
 //! Loads a drop into the editor, shows the plan for a changed one, and saves it.
 //!
-//! Nobody overwrites a change unnoticed. A plan says whether the drop has changed since the editor
-//! loaded it. A save is one change, which the ledger makes only at the revision of the review.
+//! Nobody overwrites a change unnoticed. A plan has the form as it is now, which the editor compares
+//! with the one that it has loaded. A save is one change, which the ledger makes only in the state
+//! of the review.
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Map, json};
 use sluice_client::SaleName;
 use sluice_drop::{DropCatalogue, DropPlan, PlanOptions, read_drop_text, write_drop_file};
 
 use super::figures::ShownDrop;
-use super::form::{EditedDrop, LoadedDrop, form_of, read_form};
+use super::form::{DropForm, EditedDrop, FormSource, LoadedDrop, form_of, merge, read_form};
 use super::overview::DropName;
 use super::review::{
-    ReviewedPlan, SavedDrop, check_reviewed, name_is_taken, review_blocks, review_problem,
+    CHANGED_MEANWHILE, ReviewedPlan, SavedDrop, check_reviewed, name_is_taken, review_blocks,
+    review_problem,
 };
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::products::recount::doubt_about_deliveries;
 use crate::wording::shown_doubts;
 
 const NOT_A_DROP: &str = "This is a stored sale of an earlier release. It cannot be edited, \
@@ -27,14 +30,19 @@ pub(crate) struct ExportedDrop {
     file: String,
 }
 
-pub(crate) async fn load(desk: &StaffDesk<'_>, name: DropName) -> ConsoleResult<LoadedDrop> {
-    let shown = ShownDrop::read(desk.client, name.read(desk.client).await?, None).await?;
-    let catalogue = read_catalogue(desk, shown.sale.name).await?;
-    Ok(LoadedDrop {
-        form: form_of(&write_drop_file(&catalogue)),
-        revision: catalogue.revision().to_string(),
-        has_ended: shown.is_over(),
-    })
+/// A plan, and the state that a save must name.
+struct PlannedEdit {
+    name: SaleName,
+    plan: DropPlan,
+    state: String,
+    current: Option<DropForm>,
+}
+
+pub(crate) async fn load(desk: &StaffDesk<'_>, source: FormSource) -> ConsoleResult<LoadedDrop> {
+    let sale = DropName { sale: source.sale.clone() }.read(desk.client).await?;
+    let has_ended = ShownDrop::read(desk.client, sale, None).await?.is_over();
+    let (form, _) = read_source(desk, &source).await?;
+    Ok(LoadedDrop { form, has_ended })
 }
 
 pub(crate) async fn export(desk: &StaffDesk<'_>, name: DropName) -> ConsoleResult<ExportedDrop> {
@@ -43,13 +51,10 @@ pub(crate) async fn export(desk: &StaffDesk<'_>, name: DropName) -> ConsoleResul
 }
 
 pub(crate) async fn plan(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleResult<ReviewedPlan> {
-    let (name, plan) = read_plan(desk, &edited).await?;
-    if edited.loaded.is_none() && desk.client.sale(name.as_str()).await?.is_some() {
-        return Err(name_is_taken());
-    }
+    let PlannedEdit { plan, state, current, .. } = read_plan(desk, &edited).await?;
     Ok(ReviewedPlan {
-        planned: plan.revision(),
-        is_outdated: edited.loaded.as_deref().unwrap_or("0") != plan.drop_revision().to_string(),
+        planned: state,
+        current,
         opens_now: plan.opens_now(),
         closes_now: plan.closes_now(),
         effects: plan.effects.iter().map(|effect| effect.text.clone()).collect(),
@@ -63,31 +68,58 @@ pub(crate) async fn plan(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleRes
 }
 
 pub(crate) async fn save(desk: &StaffDesk<'_>, edited: EditedDrop) -> ConsoleResult<SavedDrop> {
-    let (name, plan) = read_plan(desk, &edited).await?;
-    check_reviewed(&edited, &plan)?;
+    let PlannedEdit { name, plan, state, .. } = read_plan(desk, &edited).await?;
+    check_reviewed(&edited, &plan, &state)?;
     let changes = json!(review_blocks(&plan.changes));
     let apply = async { Ok(plan.apply(desk.client, |_| {}).await?) };
     desk.audited(&format_args!("SaveDrop {{ sale: {name}, changes: {changes} }}"), apply).await?;
     Ok(SavedDrop {})
 }
 
-async fn read_plan(
-    desk: &StaffDesk<'_>,
-    edited: &EditedDrop,
-) -> ConsoleResult<(SaleName, DropPlan)> {
-    let mut wanted = read_form(&edited.form, read_drop_text)?;
+async fn read_plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleResult<PlannedEdit> {
+    let (current, revision) = match &edited.source {
+        Some(source) => Some(read_source(desk, source).await?),
+        None => None,
+    }
+    .unzip();
+    let mut form =
+        current.as_ref().and_then(|it| it.0.as_object()).map_or_else(Map::new, Map::clone);
+    merge(&mut form, &edited.form);
+    let mut wanted = read_form(&form, read_drop_text)?;
     for count in &edited.counts {
         wanted.set_count(&count.product, count.units, count.taken_ms, count.claim());
     }
     for delivery in &edited.deliveries {
-        let id =
-            delivery.id.as_deref().map(str::parse).transpose().map_err(ConsoleError::invalid)?;
-        wanted.set_delivery(&delivery.product, delivery.units, id);
+        wanted.add_delivery(&delivery.product, delivery.units, delivery.id.clone());
     }
     let options = PlanOptions { author: desk.account.name.clone(), ..edited.options() };
     let mut plan = DropPlan::read(desk.client, &wanted, &options).await?;
-    plan.obstacles.extend(edited.check_deliveries(&plan.drop_revision().to_string()));
-    Ok((wanted.name, plan))
+    let name = wanted.name;
+    if edited.source.as_ref().is_some_and(|it| !it.is_copy && it.sale == name.as_str()) {
+        if revision != Some(plan.drop_revision()) {
+            return Err(ConsoleError::refused(CHANGED_MEANWHILE));
+        }
+    } else if desk.client.sale(name.as_str()).await?.is_some() {
+        // Without a change, this is the repeat of a save whose answer was lost.
+        if plan.drop_revision() == 0 || !plan.changes.is_empty() {
+            return Err(name_is_taken());
+        }
+    }
+    let dated = edited.counts.iter().filter(|count| count.is_dated);
+    let moments = dated.map(|count| (count.product.clone(), count.taken_ms)).collect();
+    plan.doubts.extend(doubt_about_deliveries(desk, moments, &edited.agreed).await?);
+    let state = format!("{}-{}", revision.unwrap_or(0), plan.revision());
+    Ok(PlannedEdit { name, plan, state, current })
+}
+
+/// Also returns the revision of the drop.
+async fn read_source(desk: &StaffDesk<'_>, source: &FormSource) -> ConsoleResult<(DropForm, u64)> {
+    let sale = DropName { sale: source.sale.clone() }.read(desk.client).await?;
+    let mut catalogue = read_catalogue(desk, sale.name).await?;
+    if source.is_copy {
+        catalogue.restore_planned_times(desk.client).await?;
+    }
+    Ok((form_of(&write_drop_file(&catalogue)), catalogue.revision()))
 }
 
 pub(super) async fn read_catalogue(

@@ -25,7 +25,6 @@ pub(crate) struct SlotQuery {
 pub(crate) struct SlotList {
     rounds: Vec<RoundRow>,
     next: Option<u64>,
-    now_ms: u64,
 }
 
 pub(crate) async fn list(desk: &StaffDesk<'_>, query: SlotQuery) -> ConsoleResult<SlotList> {
@@ -36,7 +35,8 @@ pub(crate) async fn list(desk: &StaffDesk<'_>, query: SlotQuery) -> ConsoleResul
     } else {
         begun(desk, &shown, query.from.unwrap_or(u64::MAX)).await?
     };
-    Ok(SlotList { rounds: rounds.iter().take(PAGE_LEN).map(round_row).collect(), next, now_ms })
+    let rounds = rounds.iter().take(PAGE_LEN).map(|view| round_row(&shown, view)).collect();
+    Ok(SlotList { rounds, next })
 }
 
 /// The only round of a drop without slots is the drop itself, and is left out.

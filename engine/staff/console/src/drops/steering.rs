@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Status, UserKey};
+use sluice_client::{DropPhase, Status, UserKey};
 use sluice_drop::{NewStart, explain_refusal, move_start};
 use sluice_protocol::drops::{
     DropChange, DropRefusal, NEVER, PAUSE_MESSAGE_MAX, SteerAction, TESTERS_MAX,
@@ -12,7 +12,7 @@ use sluice_protocol::drops::{
 use sluice_support::return_trial_orders;
 
 use super::figures::ShownDrop;
-use super::overview::{DropName, DropStage, has_lost_its_start, real_stage};
+use super::overview::{DropName, has_lost_its_start};
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::wording::without_commands;
@@ -95,7 +95,7 @@ impl DropSteering<'_> {
                 }
             }
             SteeringAction::CallOff => self.send(SteerAction::CallOff).await?,
-            _ if real_stage(&self.shown) == DropStage::Ended => {
+            _ if self.shown.phase().is_over() => {
                 return Err(ConsoleError::refused("The drop has ended already."));
             }
             SteeringAction::Pause { message } => self.pause(message.trim()).await?,
@@ -134,7 +134,7 @@ impl DropSteering<'_> {
     }
 
     async fn start(&self) -> ConsoleResult<()> {
-        if real_stage(&self.shown) == DropStage::Open {
+        if self.shown.phase() == DropPhase::Open {
             return Ok(());
         }
         if self.shown.is_drop() {
@@ -154,7 +154,7 @@ impl DropSteering<'_> {
             if calendar.opens_ms >= calendar.closes_ms {
                 calendar.opens_ms = NEVER;
             }
-            let change = DropChange { summary: "\tended".to_owned(), ..terms.into() };
+            let change = DropChange::from(terms);
             let send = self.shown.calls(client).change_as(&account.name, status.revision, &change);
             let _ = tokio::time::timeout(ENDING_TIME, send).await;
         }

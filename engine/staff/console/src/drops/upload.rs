@@ -30,10 +30,8 @@ pub(crate) struct StockUpload {
     quota_column: Option<String>,
     limit_column: Option<String>,
     title_column: Option<String>,
-    /// Only a drop has titles, and other numbers than counts.
-    reads_titles: bool,
-    /// Without a drop, the numbers can still be a delivery.
-    reads_deliveries: bool,
+    /// Only a drop has quotas and limits.
+    is_for_drop: bool,
     location_column: Option<String>,
     locations: Vec<String>,
     ignored_columns: Vec<String>,
@@ -126,7 +124,7 @@ impl StockUpload {
         options.quota_column = self.quota_column;
         options.limit_column = self.limit_column;
         options.title_column = self.title_column;
-        options.reads_titles = self.reads_titles;
+        options.reads_titles = true;
         options.location_column = self.location_column;
         options.locations = self.locations;
         options.ignored_columns = self.ignored_columns;
@@ -147,20 +145,17 @@ impl StockUpload {
         };
         let mut result = read_stock_file(&mut &bytes[..], &options);
         if let Err(StockFileError::Rows(unclear)) = &result {
-            preview.bad_rows = Some(upload_remarks(&unclear.rows));
+            let first = unclear.rows.clone();
             preview.has_repeats = unclear.has_repeats;
             options.skips_unclear = true;
             result = read_stock_file(&mut &bytes[..], &options);
+            preview.bad_rows = Some(left_out_rows(first, result.as_ref().ok()));
         }
         let named = [&options.delivery_column, &options.quota_column, &options.limit_column];
         let is_export = result.as_ref().is_ok_and(|file| file.format != "table");
-        if (self.reads_titles || self.reads_deliveries)
-            && !is_export
-            && options.count_columns.is_empty()
-            && named == [&None; 3]
-        {
+        if !is_export && options.count_columns.is_empty() && named == [&None; 3] {
             preview.proposed = propose_columns(&preview.column_choices);
-            preview.proposed.retain(|(key, _)| self.reads_titles || *key == "delivery_column");
+            preview.proposed.retain(|(key, _)| self.is_for_drop || *key == "delivery_column");
         }
         match result {
             Ok(file) if file.is_meaning_assumed => {
@@ -237,6 +232,16 @@ fn uploaded_stock(file: StockFile) -> UploadedStock {
         notes: notes.collect(),
         row_notes: upload_remarks(&file.notes),
     }
+}
+
+/// `remarks` come from a reading that has stopped after the first column with a mistake.
+fn left_out_rows(mut remarks: RowRemarks, file: Option<&StockFile>) -> UploadRemarks {
+    let Some(StockFile { unclear_rows, .. }) = file else { return upload_remarks(&remarks) };
+    let named: HashSet<_> = remarks.first.iter().map(|(row, _)| *row).collect();
+    for (cause, rows) in &unclear_rows.groups {
+        rows.iter().filter(|row| !named.contains(row)).for_each(|row| remarks.push(*row, cause));
+    }
+    UploadRemarks { count: unclear_rows.count() as u64, ..upload_remarks(&remarks) }
 }
 
 fn upload_remarks(remarks: &RowRemarks) -> UploadRemarks {

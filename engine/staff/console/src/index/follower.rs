@@ -14,7 +14,6 @@ use std::{io, thread};
 use sluice_core::ledger::LineVisit;
 use sluice_core::ledger::image::{Image, NamedRow};
 use sluice_core::stream::EventBlock;
-use sluice_protocol::DropRound;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::event::{Event, EventKind};
 use sluice_protocol::payment::{PaymentText, RefundCause};
@@ -57,6 +56,8 @@ struct IndexFollower {
     named_upto: u64,
     /// The sequences of the events that were skipped since the last frozen ledger.
     skipped: Vec<Range<u64>>,
+    /// Whether a refund since then is without its customer.
+    lacks_holds: bool,
 }
 
 /// Starts the thread. It ends by itself when the node stops.
@@ -70,6 +71,7 @@ pub(crate) fn start(node: &Arc<ConsoleNode>, events: EventReader) -> io::Result<
         writer,
         named_upto: 0,
         skipped: Vec::new(),
+        lacks_holds: false,
     };
     thread::Builder::new().name("console-index".to_owned()).spawn(move || follower.run())?;
     Ok(index)
@@ -177,6 +179,8 @@ impl IndexFollower {
                 {
                     let payment = PaymentText { reference: head.reference, id };
                     let refund = self.known_refund(payment, cause, event.time_ms);
+                    // The ledger may still have a hold whose event is gone.
+                    self.lacks_holds |= refund.hold.is_none() && cause != RefundCause::TooLate;
                     self.writer.add_refund(refund);
                 }
             } else if event.kind == EventKind::Joined && !is_of_list {
@@ -188,8 +192,7 @@ impl IndexFollower {
         self.recall_joins(&joins);
     }
 
-    /// A reference has the sequence of the event of its hold. The ledger forgets that hold long
-    /// before the refund.
+    /// A reference has the sequence of the event of its hold.
     fn known_refund(
         &mut self,
         payment: PaymentText<'_>,
@@ -205,8 +208,6 @@ impl IndexFollower {
             (texts.payment_text()?.reference == reference).then(|| RefundedHold {
                 order: order_name(event.id, texts).into(),
                 user: event.user,
-                product: event.product,
-                round: DropRound::from_text(texts.round),
             })
         });
         let payment = String::from_utf8_lossy(payment.id).into();
@@ -234,7 +235,7 @@ impl IndexFollower {
     }
 
     fn needs_ledger(&self) -> bool {
-        !self.skipped.is_empty() || self.writer.may_have_erased_names()
+        !self.skipped.is_empty() || self.lacks_holds || self.writer.may_have_erased_names()
     }
 
     /// The orders of a catch-up have no events, so this waits until a restored ledger sells again.
@@ -255,10 +256,17 @@ impl IndexFollower {
         let skipped = std::mem::take(&mut self.skipped);
         // A skipped event may have forgotten a customer.
         self.writer.clear_names();
+        self.lacks_holds = false;
         let mut refunds = Vec::new();
         image.visit_names(|row| match row {
-            NamedRow::Refund(payment, cause, time_ms) => {
-                refunds.push(self.known_refund(payment, cause, time_ms));
+            NamedRow::Refund { payment, cause, time_ms, hold } => {
+                let mut refund = self.known_refund(payment, cause, time_ms);
+                if let Some((user, texts)) = hold {
+                    self.writer.add_customer(user, texts.user);
+                    let order = String::from_utf8_lossy(texts.id).into();
+                    refund.hold = Some(RefundedHold { order, user });
+                }
+                refunds.push(refund);
             }
             NamedRow::Product(product, name) => self.writer.add_product(product, name),
             NamedRow::Ban(user, name) => self.writer.add_customer(user, name),

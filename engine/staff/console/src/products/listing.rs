@@ -2,14 +2,15 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Error, Product, ProductAvailability, ProductId, ProductKey, SchedulePhase};
+use sluice_client::{
+    DropPhase, Error, Product, ProductAvailability, ProductId, ProductKey, Selling,
+};
 use sluice_drop::{read_bindings, sells_outside_drops};
-use sluice_protocol::deal::DealOffer;
-use sluice_protocol::drops::NO_QUOTA;
 
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::{NameKind, StaffIndex};
+use crate::state::ShownState;
 
 const PAGE_LEN: usize = 25;
 
@@ -26,7 +27,7 @@ pub(crate) struct ProductListQuery {
 #[derive(Deserialize)]
 pub(crate) struct AskedProduct {
     #[serde(deserialize_with = "parsed")]
-    pub(super) product: ProductKey,
+    product: ProductKey,
 }
 
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
@@ -68,7 +69,7 @@ pub(crate) struct StockedProduct {
     title: Option<String>,
     /// Changes name the number, because a name can pass to another product.
     number: String,
-    state: SellingState,
+    state: ShownState,
     /// `None` if the stock is unlimited.
     free: Option<u64>,
     held: u64,
@@ -79,7 +80,8 @@ pub(crate) struct StockedProduct {
     is_in_drop: bool,
     opens_ms: Option<u64>,
     closes_ms: Option<u64>,
-    limit: u32,
+    /// The most units for one customer, and what all products of the drop allow together.
+    limit: Option<u32>,
     sale_limit: u32,
     /// The two terms of the product itself, which a drop replaces.
     own_limit: u32,
@@ -99,24 +101,10 @@ pub(crate) struct StockedProduct {
 #[derive(Serialize, JsonSchema)]
 struct ShownDeal {
     drop: String,
+    state: ShownState,
     left: Option<u64>,
+    limit: Option<u32>,
     has_usual_orders: bool,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum SellingState {
-    Retired,
-    Capacity,
-    Closed,
-    Paused,
-    Scheduled,
-    OnSale,
-    InCarts,
-    QuotaTaken,
-    Kept,
-    SoldOut,
-    NoStock,
 }
 
 pub(crate) async fn list(
@@ -211,7 +199,7 @@ async fn read_each(desk: &StaffDesk<'_>, keys: &[ProductKey]) -> ConsoleResult<V
     Ok(desk.client.find_products(keys).await?.into_iter().flatten().collect())
 }
 
-pub(super) async fn describe(
+async fn describe(
     desk: &StaffDesk<'_>,
     products: &[Product],
 ) -> ConsoleResult<Vec<StockedProduct>> {
@@ -227,11 +215,12 @@ pub(super) async fn describe(
 impl StockedProduct {
     fn new(product: &Product, title: Option<String>, offer: Option<&ProductAvailability>) -> Self {
         let schedule = offer.map_or(product.terms.schedule(), ProductAvailability::schedule);
+        let selling = offer.map(Selling::of);
         Self {
             product: product.key().to_string(),
             title,
             number: product.id.0.to_string(),
-            state: state_of(product, offer, schedule.phase(product.at.time_ms)),
+            state: state_of(product, offer),
             free: (!product.terms.unlimited).then_some(product.free),
             held: product.held,
             sold: product.sold,
@@ -240,7 +229,7 @@ impl StockedProduct {
             is_in_drop: offer.is_some_and(|offer| offer.is_drop),
             opens_ms: schedule.opening().time_ms(),
             closes_ms: schedule.closing_ms(),
-            limit: offer.map_or(product.terms.per_user_limit, |offer| offer.per_user_limit),
+            limit: selling.and_then(|it| it.limit),
             sale_limit: offer.map_or(product.sale_limit, |offer| offer.sale_limit),
             own_limit: product.terms.per_user_limit,
             own_hold_ms: product.terms.hold_ms,
@@ -248,42 +237,39 @@ impl StockedProduct {
             is_bundle: product.draws > 0,
             is_sealed: product.sealed,
             sells_outside_drops: sells_outside_drops(product),
-            available: offer.map(|offer| offer.available).filter(|units| *units < NO_QUOTA),
+            available: selling.and_then(|it| it.left),
             binds: Vec::new(),
-            deal: offer.and_then(|offer| offer.deal.as_ref()).map(shown_deal),
+            deal: offer.and_then(shown_deal),
         }
     }
 }
 
-fn shown_deal(deal: &DealOffer) -> ShownDeal {
-    ShownDeal {
-        drop: deal.round.drop.to_string(),
-        left: Some(deal.left).filter(|units| *units < NO_QUOTA),
-        has_usual_orders: deal.has_usual_orders,
-    }
+fn shown_deal(offer: &ProductAvailability) -> Option<ShownDeal> {
+    let deal = offer.deal?;
+    let Selling { phase, left, held, limit, .. } =
+        Selling::of_deal(offer).unwrap_or_else(|| Selling::of(offer));
+    let state = match phase {
+        DropPhase::Open if left == Some(0) && held > 0 => ShownState::InCarts,
+        DropPhase::Open if left == Some(0) => ShownState::SoldOut,
+        phase => phase.into(),
+    };
+    let drop = deal.round.drop.to_string();
+    Some(ShownDeal { drop, state, left, limit, has_usual_orders: deal.has_usual_orders })
 }
 
-fn state_of(
-    product: &Product,
-    offer: Option<&ProductAvailability>,
-    phase: SchedulePhase,
-) -> SellingState {
-    let available = offer.map_or(product.available(), |offer| offer.available);
+fn state_of(product: &Product, offer: Option<&ProductAvailability>) -> ShownState {
     let has_stock = product.available() > 0 && product.draws == 0;
     let has_quota =
         offer.is_some_and(|it| it.is_drop && it.deal.is_none_or(|deal| deal.quota.is_some()));
-    match phase {
-        _ if product.retired => SellingState::Retired,
-        _ if product.is_capacity => SellingState::Capacity,
-        SchedulePhase::Closed => SellingState::Closed,
-        _ if offer.is_some_and(|offer| offer.is_paused) => SellingState::Paused,
-        SchedulePhase::Scheduled => SellingState::Scheduled,
-        SchedulePhase::Open if available > 0 => SellingState::OnSale,
-        SchedulePhase::Open if has_stock && has_quota => SellingState::QuotaTaken,
-        SchedulePhase::Open if has_stock => SellingState::Kept,
-        SchedulePhase::Open if product.held > 0 => SellingState::InCarts,
-        SchedulePhase::Open if product.sold > 0 => SellingState::SoldOut,
-        SchedulePhase::Open => SellingState::NoStock,
-        _ => SellingState::Closed,
+    match offer.map(Selling::of).map(|it| (it.phase, it.left)) {
+        _ if product.retired => ShownState::Retired,
+        _ if product.is_capacity => ShownState::Capacity,
+        None | Some((DropPhase::Closed | DropPhase::Unscheduled, _)) => ShownState::OffSale,
+        Some((DropPhase::Open, Some(0))) if has_stock && has_quota => ShownState::QuotaTaken,
+        Some((DropPhase::Open, Some(0))) if has_stock => ShownState::Kept,
+        Some((DropPhase::Open, Some(0))) if product.held > 0 => ShownState::InCarts,
+        Some((DropPhase::Open, Some(0))) if product.sold > 0 => ShownState::SoldOut,
+        Some((DropPhase::Open, Some(0))) => ShownState::NoStock,
+        Some((phase, _)) => phase.into(),
     }
 }

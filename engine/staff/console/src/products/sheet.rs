@@ -7,11 +7,14 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, Count, Product, ProductKey, ProductPut, StockChangeOutcome};
-use sluice_drop::{CountClaim, Doubt, DoubtAnswers, StockReview};
+use sluice_client::{Client, Count, Product, ProductKey, ProductPut, SaleName, StockChangeOutcome};
+use sluice_drop::{CountClaim, Doubt, DoubtAnswers, StockReview, default_terms, explain_refusal};
+use sluice_protocol::drops::DropChange;
 use sluice_protocol::stock::{CountItem, DeliveryItem, delivery_id};
 
+use super::recount::doubt_about_deliveries;
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::wording::shown_doubts;
@@ -23,6 +26,9 @@ const CHUNK_LEN: usize = 1000;
 pub(crate) struct StockSheet {
     /// Each SKU with its units, as the upload has returned them.
     products: Vec<(String, String)>,
+    /// In the order of the products.
+    #[serde(default)]
+    titles: Vec<Option<String>>,
     /// The id of a delivery. Without it, the units are counts.
     delivery: Option<String>,
     taken_ms: u64,
@@ -42,6 +48,8 @@ pub(crate) struct SheetEffect {
     added_units: u64,
     /// The products that have got this delivery before.
     delivered_earlier: u64,
+    /// The products that get a new title.
+    titled: usize,
     /// The sentence about the units that are written off.
     loss: Option<String>,
     doubts: Vec<Doubt>,
@@ -55,15 +63,26 @@ struct SheetRow {
 
 pub(crate) async fn enter(desk: &StaffDesk<'_>, sheet: StockSheet) -> ConsoleResult<SheetEffect> {
     let rows = sheet.rows(desk.client).await?;
-    let effect = match &sheet.delivery {
+    let mut effect = match &sheet.delivery {
         Some(name) => deliver(desk.client, &rows, name, true).await?,
         None => preview_counts(desk.client, &rows, &sheet).await?,
     };
+    let dated = rows.iter().filter(|_| sheet.is_dated && sheet.delivery.is_none());
+    let moments = dated.map(|row| (row.key.clone(), sheet.taken_ms)).collect();
+    effect.doubts.extend(doubt_about_deliveries(desk, moments, &sheet.agreed).await?);
+    let known = desk.titles().await?;
+    let titles = rows.iter().zip(&sheet.titles).filter_map(|(row, title)| {
+        let exists = row.product.is_some() || sheet.delivery.is_none();
+        Some((row.key.clone(), title.clone().filter(|_| exists && *title != known.of(&row.key))?))
+    });
+    let titles = Vec::from_iter(titles);
+    effect.titled = titles.len();
     let make = async {
         match &sheet.delivery {
-            Some(name) => deliver(desk.client, &rows, name, false).await.map(drop),
-            None => set_counts(desk.client, &rows, sheet.taken_ms).await,
+            Some(name) => _ = deliver(desk.client, &rows, name, false).await?,
+            None => set_counts(desk.client, &rows, sheet.taken_ms).await?,
         }
+        set_titles(desk, titles).await
     };
     if !sheet.is_preview {
         if let Some(doubt) = effect.doubts.first() {
@@ -174,6 +193,17 @@ async fn set_counts(client: &Client, rows: &[SheetRow], taken_ms: u64) -> Consol
         }
     }
     Ok(())
+}
+
+async fn set_titles(desk: &StaffDesk<'_>, titles: Vec<(ProductKey, String)>) -> ConsoleResult<()> {
+    if titles.is_empty() {
+        return Ok(());
+    }
+    let change = DropChange { titles, ..default_terms().into() };
+    let calls = DropCalls { client: desk.client, name: SaleName::NONE };
+    let Err(refusal) = calls.change(0, &change).await? else { return Ok(()) };
+    let why = explain_refusal(desk.client, refusal, &desk.zone).await;
+    Err(ConsoleError::refused(format!("The units are entered, but not the titles. {why}")))
 }
 
 fn check(product: &ProductKey, outcome: &impl Outcome) -> ConsoleResult<()> {

@@ -13,6 +13,7 @@ use sluice_client::{
 use sluice_drop::{CountClaim, Doubt, DoubtAnswers, StockReview, outside_drops};
 
 use super::listing::existing;
+use super::recount::doubt_about_deliveries;
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::wording::shown_doubts;
@@ -106,7 +107,9 @@ pub(crate) async fn prepare(
     let named_ms = typed.taken_at.map(|_| taken_ms);
     let claim = CountClaim { is_net: typed.unshipped.is_some(), ..CountClaim::net(named_ms) };
     let review = preview.effect.map(|effect| StockReview::of_count(&product, effect, claim));
-    let doubts = review.unwrap_or_default().doubts(DoubtAnswers::default());
+    let mut doubts = review.unwrap_or_default().doubts(DoubtAnswers::default());
+    let moments = named_ms.map(|ms| (product.key(), ms)).into_iter().collect();
+    doubts.extend(doubt_about_deliveries(desk, moments, &[]).await?);
     Ok(PreparedStockEdit { edit, doubts: shown_doubts(doubts) })
 }
 

@@ -58,7 +58,7 @@ impl ListedNumbers {
 /// The products of a file, and what only its stock file says.
 pub(super) struct FileProducts {
     pub(super) products: Vec<WantedProduct>,
-    pub(super) deliveries: HashMap<ProductKey, WantedDelivery>,
+    pub(super) deliveries: HashMap<ProductKey, Vec<WantedDelivery>>,
     pub(super) remarks: StockRemarks,
 }
 
@@ -112,11 +112,9 @@ impl FieldReader<'_> {
         for product in products.iter_mut().filter(|product| product.title.is_none()) {
             product.title = remarks.titles.remove(&product.key);
         }
-        let delivered = rows.iter().filter(|_| id.is_some()).filter_map(|row| {
-            Some((
-                row.product.clone(),
-                WantedDelivery { id: id.clone(), units: row.supply.units()? },
-            ))
+        let delivered = rows.iter().filter_map(|row| {
+            let delivery = WantedDelivery { id: id.clone()?, units: row.supply.units()? };
+            Some((row.product.clone(), vec![delivery]))
         });
         Ok(FileProducts { products, deliveries: delivered.collect(), remarks })
     }

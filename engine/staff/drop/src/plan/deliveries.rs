@@ -3,7 +3,7 @@
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Error, ProductKey, StockChangeOutcome};
-use sluice_protocol::drops::StockChange;
+use sluice_protocol::drops::{ProductChange, StockChange};
 use sluice_protocol::stock::{DeliveryItem, delivery_id};
 
 use super::DropPlan;
@@ -11,43 +11,43 @@ use crate::catalogue::{CHUNK_LEN, CatalogueProduct};
 use crate::remarks::{PlanSubject, units};
 use crate::wanted::{WantedDelivery, WantedProduct, WantedStock};
 
-#[derive(Debug)]
-pub(super) struct PlannedDelivery {
-    wanted: WantedDelivery,
-    /// Whether the product has got it already, or cannot get it.
-    is_settled: bool,
-}
-
-impl From<WantedDelivery> for PlannedDelivery {
-    fn from(wanted: WantedDelivery) -> Self {
-        Self { wanted, is_settled: false }
-    }
-}
-
 impl DropPlan {
+    /// Leaves only the deliveries that add units.
     pub(super) async fn preview_deliveries(&mut self, client: &Client) -> Result<(), Error> {
-        let known = self.before.products.iter().filter_map(|product| {
-            let WantedDelivery { id, units } = &self.deliveries.get(&product.key)?.wanted;
-            let item = DeliveryItem::new(delivery_id(id.as_ref()?), product.stored?.id, *units);
-            (*units > 0 && product.stock.is_some()).then(|| (product.key.clone(), item.preview()))
-        });
-        let (keys, items): (Vec<_>, Vec<_>) = known.unzip();
-        for (keys, items) in keys.chunks(CHUNK_LEN).zip(items.chunks(CHUNK_LEN)) {
-            for (key, outcome) in keys.iter().zip(client.deliver(items).await) {
-                self.judge_delivery(key, outcome?);
+        for deliveries in self.deliveries.values_mut() {
+            deliveries.retain(|it| it.units > 0);
+            deliveries.sort_by_key(|it| delivery_id(&it.id).0);
+        }
+        let mut known = Vec::new();
+        for product in self.before.products.iter().filter(|it| it.stock.is_some()) {
+            let Some((stored, all)) = product.stored.zip(self.deliveries.get_mut(&product.key))
+            else {
+                continue;
+            };
+            known.extend(all.drain(..).map(|it| (product.key.clone(), stored.id, it)));
+        }
+        for chunk in known.chunks(CHUNK_LEN) {
+            let items = chunk.iter().map(|(_, product, it)| {
+                DeliveryItem::new(delivery_id(&it.id), *product, it.units).preview()
+            });
+            let outcomes = client.deliver(&Vec::from_iter(items)).await;
+            for ((key, _, delivery), outcome) in chunk.iter().zip(outcomes) {
+                self.judge_delivery(key, delivery, outcome?);
             }
         }
         Ok(())
     }
 
-    fn judge_delivery(&mut self, key: &ProductKey, outcome: StockChangeOutcome) {
-        let delivery = self.deliveries.get_mut(key).expect("it was previewed");
-        let id = delivery.wanted.id.as_ref().map(ToString::to_string).unwrap_or_default();
-        delivery.is_settled = !matches!(outcome, StockChangeOutcome::Done { repeated: false, .. });
-        if !delivery.is_settled {
-            return;
-        }
-        if outcome.is_done() {
+    fn judge_delivery(
+        &mut self,
+        key: &ProductKey,
+        delivery: &WantedDelivery,
+        outcome: StockChangeOutcome,
+    ) {
+        let id = &delivery.id;
+        if matches!(outcome, StockChangeOutcome::Done { repeated: false, .. }) {
+            self.deliveries.entry(key.clone()).or_default().push(delivery.clone());
+        } else if outcome.is_done() {
             let text = format!("has got the delivery {id} already, so its stock stays");
             self.notes.push(PlanSubject::Product(key.clone()).remark(text));
         } else if matches!(outcome, StockChangeOutcome::IdConflict { .. }) {
@@ -63,14 +63,12 @@ impl DropPlan {
         }
     }
 
+    /// Returns the first delivery of a product, which can create it.
     pub(super) fn plan_delivery(
         &mut self,
         wanted: &WantedProduct,
         product: &mut CatalogueProduct,
     ) -> Option<StockChange> {
-        let PlannedDelivery { wanted: delivery, is_settled } = &self.deliveries[&product.key];
-        let subject = PlanSubject::Product(product.key.clone());
-        let added = u64::from(delivery.units);
         let creates = product.stored.is_none();
         let from = if creates { Some(0) } else { product.stock };
         let is_counted = matches!(wanted.stock, Some(WantedStock::Count { .. }));
@@ -78,20 +76,33 @@ impl DropPlan {
             self.refuse(&product.key, "is unlimited or has a count, so it cannot get a delivery");
             return None;
         };
-        if *is_settled || (added == 0 && !creates) {
+        let deliveries = &self.deliveries[&product.key];
+        if deliveries.is_empty() && !creates {
             return None;
         }
+        let added: u64 = deliveries.iter().map(|it| u64::from(it.units)).sum();
         product.stock = Some(from + added);
-        self.changes.push(subject.remark(match creates {
+        self.changes.push(PlanSubject::Product(product.key.clone()).remark(match creates {
             true => format!("new, with {}", units(added)),
             false => format!("delivery: {}, so {} are unsold", units(added), product.unsold()),
         }));
-        Some(match delivery.id.as_ref().filter(|_| added > 0) {
-            Some(id) => {
-                StockChange::Delivery { id: delivery_id(id).0, units: delivery.units, creates }
-            }
-            None if creates => StockChange::Create(Some(added)),
-            None => StockChange::Total { from, to: from + added },
-        })
+        Some(deliveries.first().map_or(StockChange::Create(Some(0)), |it| it.change(creates)))
+    }
+
+    /// Call it after the change with the first one.
+    pub(super) fn plan_further_deliveries(&mut self, product: &ProductKey) {
+        let further = self.deliveries.get(product).into_iter().flatten().skip(1);
+        self.change.products.extend(further.map(|delivery| ProductChange {
+            product: product.clone(),
+            stock: Some(delivery.change(false)),
+            contains: None,
+            is_capacity: None,
+        }));
+    }
+}
+
+impl WantedDelivery {
+    fn change(&self, creates: bool) -> StockChange {
+        StockChange::Delivery { id: delivery_id(&self.id).0, units: self.units, creates }
     }
 }

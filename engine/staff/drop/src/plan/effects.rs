@@ -83,7 +83,8 @@ impl DropPlan {
     fn changed_stock(
         &self,
     ) -> impl Iterator<Item = (Option<&CatalogueProduct>, &CatalogueProduct)> {
-        let changes = self.change.products.iter().filter(|it| it.stock.is_some());
+        let changes = self.change.products.chunk_by(|it, next| next.adds_to(it));
+        let changes = changes.map(|all| &all[0]).filter(|it| it.stock.is_some());
         changes.filter_map(|it| {
             let after = self.after.find(&it.product).filter(|after| after.stock.is_some())?;
             Some((self.before.find(&it.product), after))

@@ -28,7 +28,6 @@ use sluice_client::outcome::Outcome;
 use sluice_client::{Client, Error, ProductKey};
 use sluice_protocol::drops::{DropChange, DropFault, DropRefusal};
 
-use self::deliveries::PlannedDelivery;
 pub use self::effects::PlanEffect;
 pub use self::options::PlanOptions;
 use crate::catalogue::DropCatalogue;
@@ -41,7 +40,7 @@ use crate::problems::SaleReadiness;
 use crate::refusal::explain_refusal;
 use crate::remarks::{PlanRemark, PlanSubject};
 use crate::values::ShopZone;
-use crate::wanted::WantedDrop;
+use crate::wanted::{WantedDelivery, WantedDrop};
 
 /// The problems with which a drop harms the everyday business of its shop, or is harmed by it.
 const HARMS: [&str; 5] = [
@@ -77,7 +76,8 @@ pub struct DropPlan {
     before: DropCatalogue,
     after: DropCatalogue,
     change: DropChange,
-    deliveries: HashMap<ProductKey, PlannedDelivery>,
+    /// Those that each product has not got yet, in the order that the ledger wants.
+    deliveries: HashMap<ProductKey, Vec<WantedDelivery>>,
     zone: ShopZone,
     options: PlanOptions,
 }

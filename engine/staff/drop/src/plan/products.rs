@@ -33,7 +33,7 @@ impl DropPlan {
             let delivery = wanted.deliveries.remove(&product.key);
             product.key = stored(&product.key);
             self.claims.extend(claim.map(|it| (product.key.clone(), it)));
-            self.deliveries.extend(delivery.map(|it| (product.key.clone(), it.into())));
+            self.deliveries.extend(delivery.map(|it| (product.key.clone(), it)));
             product.contains.iter_mut().for_each(|(part, _)| *part = stored(part));
             product.contains.sort_by_key(|(part, _)| part.to_string());
         }
@@ -133,6 +133,7 @@ impl DropPlan {
                 contains,
                 is_capacity,
             });
+            self.plan_further_deliveries(key);
         }
         if after.offer != before.offer {
             self.change.offers.push((key.clone(), after.offer.clone()));

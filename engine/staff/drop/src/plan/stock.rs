@@ -150,10 +150,8 @@ impl DropPlan {
         product: &mut CatalogueProduct,
     ) -> StockChange {
         if wanted.stock.is_none() && wanted.contains.is_empty() {
-            self.refuse(
-                &product.key,
-                "does not exist yet, so it needs a stock, such as stock = 100",
-            );
+            let example = if self.options.is_by_staff { "" } else { ", such as stock = 100" };
+            self.refuse(&product.key, format!("does not exist yet, so it needs a stock{example}"));
         }
         product.stock = wanted.stock.and_then(WantedStock::units);
         let stock = product.stock.map_or("unlimited units".to_owned(), units);

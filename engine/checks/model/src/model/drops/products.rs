@@ -53,7 +53,7 @@ impl ModelApplier<'_> {
         let mut contents = BTreeMap::new();
         for (nth, change) in changes.iter().enumerate() {
             let id = self.live_product(&change.product).ok_or((nth, DropFault::UnknownProduct))?;
-            if !named.insert(id) {
+            if !(named.insert(id) || self.format >= 7 && change.adds_to(&changes[nth - 1])) {
                 return Err((nth, DropFault::Twice));
             }
             if let Some(stock) = change.stock.filter(|stock| {

@@ -64,7 +64,11 @@ impl ModelApplier<'_> {
             self.evict_refund();
         }
         self.check_space(1).map_or(Ok(()), Err)?;
+        let paid = self.shop().paid_line(head.reference).filter(|_| self.format >= 7);
         let refund = ModelRefund {
+            named_user: paid
+                .filter(|it| !self.state.texts(it.texts).user.is_empty())
+                .map(|it| it.user),
             cause: head.cause().expect("the definition is valid"),
             sequence,
             time_ms: self.at.time_ms,
@@ -72,6 +76,12 @@ impl ModelApplier<'_> {
         };
         self.state.payments.refunds.insert(id, refund);
         Ok(true)
+    }
+
+    /// Returns how many had the name.
+    pub(in crate::model) fn erase_name_in_refunds(&mut self, user: u64) -> u64 {
+        let refunds = self.state.payments.refunds.values_mut();
+        refunds.filter_map(|refund| refund.named_user.take_if(|it| *it == user)).count() as u64
     }
 
     pub(in crate::model) fn evict_refund(&mut self) {

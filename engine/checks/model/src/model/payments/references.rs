@@ -58,6 +58,18 @@ impl dyn ShopState + '_ {
         ReferredCart { name: name.to_owned(), known: known.expect("no test uses up a cart") }
     }
 
+    /// The first line of what a reference has named, even if that can no longer sell.
+    pub(super) fn paid_line(&self, reference: Reference) -> Option<ModelRecord> {
+        let cart = self.referred_cart(reference.cart().0);
+        if let Some(lines) = self.own_lines(reference, &cart) {
+            return Some(lines[0].1);
+        }
+        let sold = cart.last_if(Confirmed)?[0].1;
+        let place = (cart.known.last.as_ref()?.number, sold.version());
+        let is_own = place == (reference.number(), reference.version());
+        (is_own || self.names().reference_of(&sold) == Some(reference)).then_some(sold)
+    }
+
     /// Whether a hold has a reference that it may give out again.
     pub(in crate::model) fn has_usable_reference(&self, number: u16, hold: &ModelRecord) -> bool {
         self.names().reference_of(hold).is_some_and(|it| {

@@ -26,6 +26,8 @@ pub(in crate::model) struct ModelRefund {
     pub(super) sequence: u64,
     pub(super) time_ms: u64,
     pub(super) until_ms: u64,
+    /// Its buyer, while it has her name.
+    pub(super) named_user: Option<u64>,
 }
 
 /// What has happened to a hold with a reference. Only its first line has any.

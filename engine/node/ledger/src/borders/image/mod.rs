@@ -45,6 +45,7 @@
 //! Deliberately not here: files.
 
 mod access_rules;
+mod books;
 mod drops;
 mod lists;
 mod loader;
@@ -82,6 +83,7 @@ use crate::vocabulary::formats::{Formats, Rules};
 use crate::vocabulary::image_parts::RowSection;
 use crate::vocabulary::settings::LedgerSettings;
 
+pub use self::books::{Books, MovedItem, Movement, MovementKind, MovementPlace};
 pub use self::names::NamedRow;
 pub use crate::vocabulary::image_parts::{IMAGE_FORMAT, ImageError};
 

@@ -14,8 +14,17 @@ pub enum NamedRow<'a> {
     Product(ProductId, &'a [u8]),
     /// A reservation that has taken units, or a folded order.
     Reservation(ReservationId, UserId, TextFields<'a>),
-    /// A payment that has got `refund`, with the cause and the ledger time.
-    Refund(PaymentText<'a>, RefundCause, u64),
+    /// A payment that has got `refund`.
+    Refund {
+        /// Its reference and its id.
+        payment: PaymentText<'a>,
+        /// Why it has bought nothing.
+        cause: RefundCause,
+        /// Its ledger time.
+        time_ms: u64,
+        /// The user of its hold, with the names of that user and that order, if they were known.
+        hold: Option<(UserId, TextFields<'a>)>,
+    },
     /// A banned user with the name, which can be empty.
     Ban(UserId, &'a [u8]),
     /// A payment or a return, unless it belongs to no drop and its product has forgotten orders.
@@ -75,7 +84,8 @@ impl Image {
                 if record.is_refund()
                     && let Some((payment, cause)) = texts.payment_text().zip(record.refund_cause())
                 {
-                    visit(NamedRow::Refund(payment, cause, record.time_ms));
+                    let hold = (!texts.id.is_empty()).then_some((record.user.into(), texts));
+                    visit(NamedRow::Refund { payment, cause, time_ms: record.time_ms, hold });
                 } else if record.has_taken_units() {
                     visit(NamedRow::Reservation(record.id.into(), record.user.into(), texts));
                 } else if record.is_folded() && record.folded_portion().is_first {

@@ -321,7 +321,10 @@ impl Holds<'_, '_> {
         ensure(self.book().has_capacity(), Refusal::Full)?;
         let payment = PaymentText { reference: refund.reference, id };
         let cause = refund.cause().expect("the definition was checked");
-        let slot = self.orders.insert_refund(payment, cause, sequence, self.log.at_ms());
+        let cart = self.orders.named_cart(refund.reference.cart().0, &[]).ok();
+        let cart = cart.filter(|_| self.log.rules().refunds_keep_goods);
+        let paid = cart.and_then(|it| Purchase::of(&self.book(), &it).paid_for(refund.reference));
+        let slot = self.orders.insert_refund(payment, cause, paid, sequence, self.log.at_ms());
         let until_ms = match refund.until_ms() {
             0 => self.book().refund_end_ms(None),
             until_ms => until_ms,

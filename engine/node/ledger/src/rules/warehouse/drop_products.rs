@@ -1,7 +1,7 @@
 //! What the change of a drop does to the products themselves: it creates them, and sets their
 //! stock and their components. The usual commands do the work, after all checks have passed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use sluice_protocol::basket::DrawsItem;
 use sluice_protocol::drops::{DropFault, ProductChange, StockChange};
@@ -143,12 +143,22 @@ impl Warehouse<'_, '_> {
             contents: BTreeMap::new(),
         };
         self.plan_creations(&mut plan)?;
-        let mut seen = BTreeSet::new();
+        let mut stocks = BTreeMap::new();
         for (nth, change) in changes.iter().enumerate() {
             let slot = plan.slot_of(self.stock, &change.product);
             let slot = slot.ok_or((nth, DropFault::UnknownProduct))?;
-            if !seen.insert(slot) {
+            let is_further = stocks.contains_key(&slot);
+            if is_further && !(self.log.rules().enters_sheets && change.adds_to(&changes[nth - 1]))
+            {
                 return Err((nth, DropFault::Twice));
+            }
+            let stock = self.stock.existing(slot).map_or(0, LedgerProduct::stock);
+            let stock = stocks.entry(slot).or_insert(stock);
+            if let Some(StockChange::Delivery { units, .. }) = change.stock {
+                *stock += u64::from(units);
+            }
+            if is_further && *stock > STOCK_MAX {
+                return Err((nth, DropFault::BadStock));
             }
             plan.slots.push(slot);
             self.check_stock(slot, change.stock).map_err(|fault| (nth, fault))?;

@@ -85,7 +85,7 @@ impl BlockFilter {
             } else if record.is_folded() {
                 filter.add(record, ReservationState::Confirmed);
                 filter.add_keys(texts.get(rows.place_in_folded(slot).0).keys);
-            } else if record.has_buyer() {
+            } else if record.has_buyer() || record.is_refund() {
                 filter.set(FilterProbe::user(record.user));
             }
         }
@@ -117,7 +117,7 @@ impl LookupIndex {
         }
     }
 
-    /// Records the user of a new refusal, return or folded order.
+    /// Records the user of a new refusal, return, refund or folded order.
     pub(crate) fn add_buyer(&mut self, rows: IndexedRows<'_>, slot: u32) {
         match self.blocks.get_mut((slot / BLOCK_ROWS) as usize) {
             Some(filter) if filter.changes < CHANGES_MAX => {

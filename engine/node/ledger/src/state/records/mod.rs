@@ -34,7 +34,7 @@ pub(crate) use self::carried_carts::CarriedCarts;
 pub(crate) use self::cart_row::CartRow;
 pub(crate) use self::cart_search::{CartOrder, CartOrderId, FoundCart};
 pub(crate) use self::ending_index::Ending;
-pub(crate) use self::endings::refund_key;
+pub(crate) use self::endings::{RefundedItem, refund_key};
 pub(crate) use self::folded_rows::FoldedExtras;
 pub(crate) use self::forgotten::{ForgottenLoader, ForgottenOrders, ForgottenSection};
 pub(crate) use self::id_horizon::IdHorizon;

@@ -313,7 +313,9 @@ impl Orders {
             Some(index) if record.has_state(ReservationState::Held) => {
                 index.add((&self.rows, &self.texts), slot, ReservationState::Held);
             }
-            Some(index) if record.has_buyer() => index.add_buyer((&self.rows, &self.texts), slot),
+            Some(index) if record.has_buyer() || record.is_refund() => {
+                index.add_buyer((&self.rows, &self.texts), slot);
+            }
             _ => {}
         }
         slot

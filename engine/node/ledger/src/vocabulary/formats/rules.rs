@@ -160,6 +160,11 @@ rules! {
     /// The payments of a provider's list are claims, which one rule decides together. Returns and
     /// the decisions of staff work in the pause.
     decides_claims: 7,
+    /// A refund has the order, the buyer and the goods of its reference.
+    refunds_keep_goods: 7,
+    /// The change of a drop can have several deliveries for one product. One without the name of a
+    /// drop sets only titles.
+    enters_sheets: 7,
 }
 
 impl Rules {

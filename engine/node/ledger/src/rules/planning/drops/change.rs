@@ -41,6 +41,9 @@ impl Planning<'_, '_> {
 
     fn make_change(&mut self, item: &CommitDropItem) -> Decision {
         let name = item.name;
+        if name == SaleName::NONE && self.log.rules().enters_sheets {
+            return self.set_only_titles(item);
+        }
         self.check_revision(name, item.revision())?;
         let change = self.read_draft(item)?;
         if item.secret.0 == [0; SECRET_LEN] || change.summary.len() > SUMMARY_MAX {
@@ -98,6 +101,19 @@ impl Planning<'_, '_> {
             self.journal().announce_revision(sale, &earlier, has_new_memo);
         }
         Ok(done)
+    }
+
+    /// A title belongs to its product, which may be in no drop.
+    fn set_only_titles(&mut self, item: &CommitDropItem) -> Decision {
+        let change = self.read_draft(item)?;
+        let has_others = !change.products.is_empty() || !change.offers.is_empty();
+        ensure(!has_others && !change.titles.is_empty(), DropFault::Malformed)?;
+        let products = self.warehouse().plan_products(&[]).expect("it changes no product");
+        let titles = self.changed_titles(&change.titles, &products)?;
+        for (slot, title) in titles.into_iter().filter(|_| !item.is_preview()) {
+            self.drops.set_title(slot, title);
+        }
+        Ok(Outcome::DropRevised { revision: 0 })
     }
 
     /// Gives a drop terms and offers that have passed their checks.
