@@ -39,7 +39,7 @@ struct ShopHistory {
 
 impl ShopHistory {
     fn new(seed: u64) -> Self {
-        let shop = TestShop::start();
+        let shop = TestShop::start_with(&["--outcome-retention", "10s"]);
         shop.open_drop("a", "products.A-1.stock = 500\nproducts.A-2.stock = 500");
         shop.open_drop("b", "products.B-1.stock = 500");
         shop.run("sluice product put TEE --stock 500; sluice product put CAP --stock 500");
@@ -137,7 +137,7 @@ fn charges_of(rows: &[Value]) -> BTreeMap<String, Charge> {
         charge.units_back += row["back"].as_u64().unwrap();
         if ["sale", "refund"].contains(&text("kind")) {
             let goods = text("goods").split(", ").map(|it| it.split_once(" × ").unwrap());
-            for (units, product) in goods {
+            for (product, units) in goods {
                 *charge.goods.entry(product.to_owned()).or_default() +=
                     units.parse::<u64>().unwrap();
             }
@@ -166,7 +166,7 @@ fn check_books(shop: &TestShop, charges: &BTreeMap<String, Charge>, money_moveme
 
 #[test]
 fn the_lists_add_up_to_the_books_of_the_provider_also_when_the_holds_are_forgotten() {
-    for seed in 0..2 {
+    for seed in [0, 1] {
         let mut history = ShopHistory::new(seed);
         for step in 0..STEPS {
             match history.orders.is_empty() || history.random.u8(..5) < 2 {
@@ -176,7 +176,6 @@ fn the_lists_add_up_to_the_books_of_the_provider_also_when_the_holds_are_forgott
         }
         let ShopHistory { shop, charges, orders, money_movements, .. } = history;
         check_books(&shop, &charges, money_movements);
-        shop.run("sluice limits --outcome-retention 1s");
         orders.iter().for_each(|order| wait_for_folding(&shop, &order.id));
         check_books(&shop.restart(), &charges, money_movements);
     }

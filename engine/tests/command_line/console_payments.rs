@@ -78,12 +78,12 @@ fn the_books_have_each_payment_when_the_holds_are_forgotten() {
     let rows = books["rows"].as_array().unwrap().iter();
     let row = |it: &Value| json!([it["kind"], it["payment"], it["customer"], it["goods"]]);
     let expected = json!([
-        ["sale", "pi_Ada", "ada", "1 × SHOE-42"],
-        ["sale", "pi_bob", "bob", "1 × SHOE-42"],
-        ["refund", "=pi_twice", "ada", "1 × SHOE-42"],
-        ["refund", "pi_cleo", "cleo", "1 × SHOE-42"],
-        ["exchange", "pi_Ada", "ada", "1 × SHOE-42"],
-        ["failed payment", "pi_bob", "bob", "1 × SHOE-42"],
+        ["sale", "pi_Ada", "ada", "SHOE-42 × 1"],
+        ["sale", "pi_bob", "bob", "SHOE-42 × 1"],
+        ["refund", "=pi_twice", "ada", "SHOE-42 × 1"],
+        ["refund", "pi_cleo", "cleo", "SHOE-42 × 1"],
+        ["exchange", "pi_Ada", "ada", "SHOE-42 × 1"],
+        ["failed payment", "pi_bob", "bob", "SHOE-42 × 1"],
     ]);
     assert_eq!(rows.map(row).collect::<Value>(), expected);
     let sheet = call(&shop, "books", &json!({ "sale": "d", "as_csv": true }));

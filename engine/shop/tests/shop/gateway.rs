@@ -175,7 +175,7 @@ async fn a_buyer_who_clicks_during_a_pause_buys_after_it() {
     fixture.get_admitted().await;
     sluice(&fixture.shop.settings, &["drop", "pause", SALE]);
     for _ in 0..21 {
-        assert_eq!(fixture.send("/api/order", Some(json!({}))).await["reason"], "not_open");
+        assert_eq!(fixture.send("/api/order", Some(json!({}))).await["reason"], "paused");
     }
     sluice(&fixture.shop.settings, &["drop", "resume", SALE]);
     let held = fixture.send("/api/order", Some(json!({}))).await;

@@ -185,7 +185,7 @@ testSteps("the work of several people", {
     for (const [title, figure] of [["Units sold", 6], ["Units returned", 1], ["Units kept", 5], ["Refunds", 1]])
       await tile(title, figure);
     await sees("The results have 3 units");
-    await page.getByRole("row", { name: /^refund.*Pi_Twice.*bob@example.com.*2 × B/ }).waitFor();
+    await page.getByRole("row", { name: /^refund.*Pi_Twice.*bob@example.com.*B × 2/ }).waitFor();
     await inspect("books");
     await link("Books").click();
     await field("Only the goods outside drops").check();
@@ -219,8 +219,10 @@ testSteps("the work of several people", {
   },
 
   async "each page has the state and the limit of a paused deal"() {
-    sluice("product put MUG --stock 30 --opens never");
+    sluice("product put MUG --stock 30");
+    sluice("product close MUG");
     applyFile(`drop = "daily"
+      opens = "never"
       usual_orders = true
       slots = ["every 1d for 23h"]
       products.MUG = { quota = 5, limit = 2 }`);

@@ -73,9 +73,7 @@ testSteps("the deals of the console", {
     await page.route("**/api/save", lose, { times: 1 });
     await button("Review and save").click();
     await button("Save the drop").click();
-    await sees("your delivery may be in the stock already");
-    assert.equal(await button("Save the drop").count(), 0);
-    await button("Load the drop again").click();
+    await link("Edit").click();
     await page.getByRole("cell", { name: "40", exact: true }).waitFor();
     assert.equal(await free("KETTLE"), 40);
   },

@@ -105,6 +105,7 @@ testSteps("the drops of the console", {
     await link("Edit", other).click();
     assert.equal(await field("Minutes to pay", other).inputValue(), "20");
     await other.close();
+    await page.reload();
   },
 
   async "it starts, pauses and resumes"() {

@@ -90,7 +90,7 @@ it("a customer who is forgotten in the console leaves the order table", LIMIT, a
       sluice("product put TEE --stock 5");
       await hold("cart-1", "TEE", "ann@example.com", "Rose Lane 5");
       await pay("cart-1");
-      await waitUntil("the table has the sale", () => /confirmed/.test(rows()) && /ann@example.com/.test(rows()));
+      await waitUntil("the table has the sale", () => /sold/.test(rows()) && /ann@example.com/.test(rows()));
       await visit("customer", { name: "ann@example.com" });
       await confirm("Forget", "Forget the customer");
       await sees("This customer is forgotten");

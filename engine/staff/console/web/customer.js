@@ -235,7 +235,7 @@ function purchaseQuestion(customer) {
       const explanation = await call("explain", question);
       const { obstacles, remarks, time_ms } = explanation;
       const asOf = note(
-        titled(question.product, productAddress(question.product)),
+        link(productAddress(question.product), question.product),
         `, checked at ${moment(time_ms, { timeStyle: "medium" })}. The check takes no unit.`,
       );
       if (nth === asked)

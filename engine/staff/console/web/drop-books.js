@@ -75,6 +75,7 @@ function scopeForm(query, hasDrop, save) {
   );
   form.addEventListener("submit", (event) => {
     event.preventDefault();
+    /** @type {Record<string, string>} */
     const place = outside.checked ? { outside: "" } : { sale: sale.value.trim() };
     location.hash = address("books", { ...(hasDrop ? Object.fromEntries(query) : place), since: fromInput(since.value) });
   });

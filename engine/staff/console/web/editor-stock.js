@@ -98,7 +98,7 @@ export class StockEditor {
       );
     const counted = input("count", "Count");
     const unshipped = input("unshipped", "Sold but unshipped units");
-    unshipped.placeholder = "Unshipped";
+    unshipped.placeholder = "Sold";
     unshipped.hidden = entry.count === undefined;
     counted.addEventListener("input", () => {
       delete entry.sheet;

@@ -75,8 +75,9 @@ async function edit(root, visit, start) {
   await stock.lookUp([...firstSkus]);
   if (visit.left.aborted) return;
   const chosen = { usual_orders: Boolean(form.usual_orders), keep_back: Boolean(form.keep_back) };
-  /** @type {StepList<Draft>} */
-  const steps = new StepList({ form, stock: { entries: {} }, template: {}, chosen });
+  /** @type {Draft} */
+  const first = { form, stock: { entries: {} }, template: {}, chosen };
+  const steps = new StepList(first);
   unsaved = steps;
   visit.left.addEventListener("abort", () => (unsaved = undefined));
   const isNew = start.origin === undefined || Boolean(start.origin.source.is_copy);
@@ -115,7 +116,7 @@ async function edit(root, visit, start) {
     drawSteps();
   }
 
-  /** @type {import("./upload.js").Taker} */
+  /** @param {import("./replies.js").UploadedStock} file @param {import("./upload.js").Terms} terms */
   async function take(file, terms) {
     await stock.lookUp(file.products.map(([sku]) => sku));
     const { template } = structuredClone(shown.read());
@@ -124,6 +125,7 @@ async function edit(root, visit, start) {
     shown = draw();
   }
 
+  /** @returns {Promise<boolean>} Whether it is saved. */
   async function reviewAndSave() {
     if (!(await shown.products.addTyped()) || !shown.capacities.addTyped()) return false;
     record(page, "Add the capacity");

@@ -179,7 +179,7 @@ fn the_accountant_gets_her_list_in_the_terminal() {
     let csv = shop.run(&line);
     let row = |payment| csv.lines().find(|row| row.contains(payment)).unwrap();
     assert!(row("pay-1").starts_with("sale,") && row("pay-2").starts_with("refund,"), "{csv}");
-    let has = |payment, sold| row(payment).contains(&format!(",ada,1 × A,{sold},"));
+    let has = |payment, sold| row(payment).contains(&format!(",ada,A × 1,{sold},"));
     assert!(has("pay-1", 1) && has("pay-2", 0), "{csv}");
     shop.expect(&line.replace("payments drop", "payments typo"), 1, "not_found");
 }

@@ -7,7 +7,6 @@ answers, but fails no check.
 
 import time
 from collections import Counter, defaultdict
-from dataclasses import replace
 
 from sluice.shop import Refund, Returned, Sold, Unknown
 

@@ -300,8 +300,9 @@ impl BookReader {
         remarks
     }
 
+    /// A spreadsheet would take a cell that begins with the units for a number.
     fn goods(&self, items: &[MovedItem]) -> String {
-        let words = |item: &MovedItem| format!("{} × {}", item.units, self.books.product(item));
+        let words = |item: &MovedItem| format!("{} × {}", self.books.product(item), item.units);
         Vec::from_iter(items.iter().map(words)).join(", ")
     }
 

@@ -1,8 +1,8 @@
 //! Loads a drop into the editor, shows the plan for a changed one, and saves it.
 //!
-//! Nobody overwrites a change unnoticed. A plan has the form as it is now, which the editor compares
-//! with the one that it has loaded. A save is one change, which the ledger makes only in the state
-//! of the review.
+//! Nobody overwrites a change unnoticed. A plan has the form as it is now, which the editor
+//! compares with the one that it has loaded. A save is one change, which the ledger makes only in
+//! the state of the review.
 
 use schemars::JsonSchema;
 use serde::Serialize;

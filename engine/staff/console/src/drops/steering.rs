@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sluice_client::{DropPhase, Status, UserKey};
 use sluice_drop::{NewStart, explain_refusal, move_start};
 use sluice_protocol::drops::{
-    DropChange, DropRefusal, NEVER, PAUSE_MESSAGE_MAX, SteerAction, TESTERS_MAX,
+    DropChange, DropRefusal, NEVER, PAUSE_MESSAGE_MAX, RoundView, SteerAction, TESTERS_MAX,
 };
 use sluice_support::return_trial_orders;
 
@@ -134,7 +134,8 @@ impl DropSteering<'_> {
     }
 
     async fn start(&self) -> ConsoleResult<()> {
-        if self.shown.phase() == DropPhase::Open {
+        let has_opened = |round: &RoundView| round.opens_ms <= self.shown.sale.at.time_ms;
+        if self.shown.present().map_or(self.shown.phase() == DropPhase::Open, has_opened) {
             return Ok(());
         }
         if self.shown.is_drop() {

@@ -4,7 +4,7 @@
 //! An exchange or a transfer is stored as a return and a new order, and is one movement here. Its
 //! new order, and each return of that, belong to the sale with which the chain has begun.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{once, successors};
 
 use sluice_protocol::basket::line_id;
@@ -27,14 +27,14 @@ pub struct Books {
     /// The first records of all sold orders, returns and refunds.
     heads: Vec<u32>,
     /// Their other records by id, unless they are folded.
-    portions: HashMap<u128, u32>,
+    portions: BTreeMap<u128, u32>,
     /// The order whose units each return has taken back, unless it is forgotten.
-    old_orders: HashMap<u32, u32>,
+    old_orders: BTreeMap<u32, u32>,
     /// The return of each exchange and transfer with its new order, and the reverse.
-    new_orders: HashMap<u32, u32>,
-    origins: HashMap<u32, u32>,
+    new_orders: BTreeMap<u32, u32>,
+    origins: BTreeMap<u32, u32>,
     /// The units of an order and a product that these returns explain.
-    explained: HashMap<(u32, u32), u32>,
+    explained: BTreeMap<(u32, u32), u32>,
 }
 
 /// What has happened.
@@ -101,7 +101,7 @@ impl Books {
     /// Reads each record once, and each sold order once more.
     pub fn new(image: Image) -> Self {
         let mut heads = Vec::new();
-        let mut portions = HashMap::new();
+        let mut portions = BTreeMap::new();
         let records = image.records.iter().flat_map(|chunk| (chunk.first_row..).zip(chunk.rows()));
         for (slot, record) in records {
             if record.is_refund() || (record.is_folded() && record.folded_portion().is_first) {
@@ -114,7 +114,7 @@ impl Books {
             }
         }
         let [old_orders, new_orders, origins] = Default::default();
-        let explained = HashMap::new();
+        let explained = BTreeMap::new();
         let mut books = Self { image, heads, portions, old_orders, new_orders, origins, explained };
         books.link_returns();
         books
@@ -160,8 +160,8 @@ impl Books {
         let returns = self.heads.iter().copied().filter(|head| is_return(self.row(*head)));
         let returns = Vec::from_iter(returns.map(|head| (head, self.new_order_id(head))));
         let ids = returns.iter().flat_map(|&(head, new)| [Some(self.order_id(head)), new]);
-        let wanted: HashSet<_> = ids.flatten().collect();
-        let mut orders: HashMap<_, Vec<_>> = HashMap::new();
+        let wanted: BTreeSet<_> = ids.flatten().collect();
+        let mut orders: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for &head in self.heads.iter().filter(|it| !wanted.is_empty() && self.is_order(**it)) {
             if wanted.contains(&self.order_id(head)) {
                 orders.entry(self.order_id(head)).or_default().push(head);

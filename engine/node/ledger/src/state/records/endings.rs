@@ -1,8 +1,8 @@
 //! The records that end at a time of their own: refunds, and the returns of purchases.
 //!
 //! The row of a refund has no product and is in no list. Its key is a hash of its cart and its
-//! payment, which no id of a client finds. It outlasts the hold that was paid for, so it has the user
-//! and the name of this order, and its goods in place of a note. Only the books read these.
+//! payment, which no id of a client finds. It outlasts the hold that was paid for, so it has the
+//! user and the name of this order, and its goods in place of a note. Only the books read these.
 
 use sluice_protocol::folded::hash_words;
 use sluice_protocol::limits::NOTE_MAX;

@@ -106,7 +106,8 @@ final class Endpoint {
         var request = attempts.get(0).request;
         if (request.shopCall() != null) {
             String lane = request.shopCall().isHold() ? "take\r\n" + GivenUp.headers(attempts) : "settle\r\n";
-            return encode("POST", "/v1/batch", "Sluice-Lane: " + lane, SHOP_FRAME, FrameWriter.write(attempts));
+            return encode(
+                    "POST", "/v1/batch", "Sluice-Lane: " + lane, SHOP_FRAME, FrameWriter.write(attempts));
         }
         if (attempts.size() > 1) {
             String lane = "Sluice-Lane: " + request.route().kind().name().toLowerCase(Locale.ROOT) + "\r\n";

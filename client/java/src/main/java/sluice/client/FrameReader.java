@@ -75,7 +75,8 @@ final class FrameReader {
             String drop = sharedText((int) number());
             long slotMs = number();
             items.add(drop.isEmpty() ? Map.of("product", item.product(), "quantity", item.quantity())
-                : Map.of("product", item.product(), "quantity", item.quantity(), "drop", drop, "slot_ms", slotMs));
+                : Map.of("product", item.product(), "quantity", item.quantity(),
+                        "drop", drop, "slot_ms", slotMs));
         }
         document.put("items", items);
         return new Reply(200, Status.RESERVED, document, document, false, null);

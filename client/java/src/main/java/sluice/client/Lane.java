@@ -268,7 +268,8 @@ final class Lane {
     }
 
     private boolean makesBatches() {
-        return kind.isFramed() || kind.isBatched() && nodes.endpoints.get(nodes.preferred.get()).takesBatches();
+        return kind.isFramed()
+                || kind.isBatched() && nodes.endpoints.get(nodes.preferred.get()).takesBatches();
     }
 
     private boolean hasRoom() {

@@ -20,7 +20,8 @@ import sluice.client.SluiceException.Rejected;
  * @param product the only one of a hold, for which a refusal can have {@link #ANY_PRODUCT}; or else null
  */
 record Reply(
-        int code, Status status, Map<?, ?> fields, Map<String, Object> document, boolean inDoubt, String product)
+        int code, Status status, Map<?, ?> fields, Map<String, Object> document, boolean inDoubt,
+        String product)
         implements Result {
     static final String ANY_PRODUCT = "\0";
 
@@ -67,7 +68,8 @@ record Reply(
 
     /** Whether a hold has done nothing, because its cart has another tag. */
     boolean refusesTag(Request request) {
-        return status == Status.CHANGED && request.route() == ShopCall.HOLD && document.get("tag") instanceof String;
+        return status == Status.CHANGED && request.route() == ShopCall.HOLD
+                && document.get("tag") instanceof String;
     }
 
     <T> T record(Function<Map<?, ?>, T> view) {

@@ -40,7 +40,8 @@ record ShopCall(
 
     static ShopCall settle(String reference, String payment, Fields options) {
         Fields.checked("reference", reference);
-        return new ShopCall(SETTLE, reference, Fields.checked("payment", payment), null, options.values, null);
+        return new ShopCall(
+                SETTLE, reference, Fields.checked("payment", payment), null, options.values, null);
     }
 
     boolean isHold() {
