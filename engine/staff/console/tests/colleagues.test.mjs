@@ -112,6 +112,34 @@ testSteps("the work of several people", {
     assert.equal(await free("A"), 150);
   },
 
+  async "a typed delivery names that of a colleague, and a product that she has removed returns whole"() {
+    await link("Edit").click();
+    await field("Delivery of B").fill("3");
+    const other = await openTab("/console#edit?sale=air");
+    await button("Remove B", other).click();
+    await save(other);
+    await other.close();
+    sluice("product restock B 3 --delivery DN-3");
+    await button("Review and save").click();
+    await sees(/A delivery was entered.*3 × B at/, dialog());
+    await field("Replace their values with mine").check();
+    await field("My numbers do not include these units").check();
+    await button("Save the drop").click();
+    assert.match(await settings(), /quota = 40/);
+    assert.equal(await free("B"), 57);
+  },
+
+  async "an undone upload takes its products along, also after later steps"() {
+    await link("Edit").click();
+    await upload("more.csv", "SKU,Stock\nNEW,9");
+    await take();
+    await moreSettings();
+    await field("Minutes to pay").fill("20");
+    await button(/^Undo: more.csv/).click();
+    assert.deepEqual([await field("Quota of NEW").count(), await field("Minutes to pay").inputValue()], [0, "20"]);
+    await button("Undo: Minutes to pay: 20").click();
+  },
+
   async "a count names a delivery that it may include, and a note counts once"() {
     await visit("product", { sku: "A" });
     await button("Count").click();
@@ -119,7 +147,7 @@ testSteps("the work of several people", {
     const minuteAgo = new Date(Date.now() - 60_000).toLocaleString("sv-SE", { timeZone: "Europe/Berlin" });
     await field("Counted at").fill(minuteAgo.slice(0, 16).replace(" ", "T"));
     await button("Set the count").click();
-    await sees(/comes on top of it: .*8 × A at/, dialog());
+    await sees(/A delivery was entered after your count.*8 × A at/, dialog());
     await button("Cancel", dialog()).click();
     await visit("products");
     await upload("again.csv", "SKU,Delivered\nA,12", "DN-2");
@@ -182,7 +210,7 @@ testSteps("the work of several people", {
     const reference = await buy("bob-1", "bob@example.com", { TEE: 1, B: 2 });
     assert.equal((await shop("POST", "payments/settle", { reference, payment: "Pi_Twice" })).status, "refund");
     await visit("books", { sale: "air" });
-    for (const [title, figure] of [["Units sold", 6], ["Units returned", 1], ["Units kept", 5], ["Refunds", 1]])
+    for (const [title, figure] of [["Units sold", 6], ["Units returned", 1], ["Balance", 5], ["Refunds", 1]])
       await tile(title, figure);
     await sees("The results have 3 units");
     await page.getByRole("row", { name: /^refund.*Pi_Twice.*bob@example.com.*B × 2/ }).waitFor();

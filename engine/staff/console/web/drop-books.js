@@ -31,7 +31,7 @@ export async function booksPage(root, { query, session }) {
   const list = pager("payments", async (/** @type {Cursor | undefined} */ from) => {
     const part = await call("books", { ...scope, from });
     isDrop = part.is_drop;
-    fill(sums, sumTiles(part.sums, sale !== undefined));
+    fill(sums, sumTiles(part.sums));
     return { content: bookTable(part, maySeeCustomers(session)), next: part.next };
   });
   const content = await list.reload().then(
@@ -82,19 +82,19 @@ function scopeForm(query, hasDrop, save) {
   return form;
 }
 
-/** @param {BookSums} sums @param {boolean} hasResults */
-function sumTiles({ sales, returns, failed_payments: failed, refunds, in_results }, hasResults) {
+/** @param {BookSums} sums */
+function sumTiles({ sales, returns, failed_payments: failed, refunds, in_results }) {
   const kept = sales.units - returns.units - failed.units;
-  const moved = hasResults && in_results !== null && in_results !== kept;
+  const moved = in_results !== null && in_results !== kept;
   return [
     tiles([
       ["Units sold", count(sales.units), `in ${plural(sales.rows, "sale")}`],
       ["Units returned", count(returns.units), `in ${plural(returns.rows, "return")}`],
       ["Units not paid", count(failed.units), `in ${plural(failed.rows, "failed payment")}`],
-      ["Units kept", count(kept), "sold, less those two"],
+      ["Balance", count(kept), "sold, less those two"],
       ["Refunds", count(refunds), "payments without a sale"],
     ]),
-    moved && note(`The results have ${plural(in_results, "unit")}, because exchanges have moved units into or out of the drop. The money stays with the purchase.`),
+    moved && note(`The results have ${plural(in_results, "unit")}, because an exchange can give more or fewer units, or those of another list. The money stays with the purchase.`),
   ];
 }
 

@@ -85,11 +85,10 @@ export function earlySales(form, products) {
 function proposedFlag({ form, chosen }, key) {
   const box = flagBox(form, key);
   box.dataset.field = JSON.stringify([key]);
-  box.addEventListener("change", () => (chosen[key] = true));
+  box.addEventListener("change", () => (chosen[key] = box.checked));
   function propose(/** @type {boolean} */ isOn) {
-    if (chosen[key]) return;
-    box.checked = isOn;
-    form[key] = isOn ? "true" : undefined;
+    box.checked = chosen[key] ?? isOn;
+    form[key] = box.checked ? "true" : undefined;
   }
   return { box, propose };
 }

@@ -44,6 +44,21 @@ export function patched(state, patch) {
   return /** @type {State} */ (Object.fromEntries(entries));
 }
 
+/**
+ * Leaves out the changes of a product, a capacity, a room or a list that an undone step had added.
+ * @param {Table} patch @param {unknown} before The state that it was made for.
+ * @param {unknown} state @param {string[]} path @returns {Table}
+ */
+function withoutOrphans(patch, before, state, path = []) {
+  const entries = Object.entries(patch).flatMap(([key, value]) => {
+    const [old, present] = [own(before, key), own(state, key)];
+    if (!isTable(value) || !isTable(old)) return [[key, value]];
+    const isWhole = ["form products", "form capacities"].includes(path.join(" ")) || (path.join() === "form" && key.startsWith("waiting_"));
+    return isWhole && present === undefined ? [] : [[key, withoutOrphans(value, old, present, [...path, key])]];
+  });
+  return Object.fromEntries(entries);
+}
+
 /** Each single value of a patch. @param {Table} patch @returns {Change[]} */
 export const changesOf = (patch) =>
   Object.entries(patch).flatMap(([key, value]) =>
@@ -120,9 +135,11 @@ export class StepList {
     if (Object.keys(patchOf(this.#after, state)).length === 0) return;
     if (this.#steps.at(-1)?.source === source) this.#steps.pop();
     else this.#before = this.#after;
-    const patch = patchOf(this.#before, state);
-    this.#after = patched(this.#before, patch);
-    if (Object.keys(patch).length > 0) this.#steps.push({ label, source, apply: (it) => patched(it, patch) });
+    const before = this.#before;
+    const patch = patchOf(before, state);
+    const apply = (/** @type {State} */ it) => patched(it, withoutOrphans(patch, before, it));
+    this.#after = apply(before);
+    if (Object.keys(patch).length > 0) this.#steps.push({ label, source, apply });
   }
 
   /** The list with its buttons. @param {() => unknown} undone */

@@ -33,6 +33,8 @@ export class StockEditor {
   #typedMs = new Map();
   /** @type {number | undefined} */
   #countedMs;
+  /** @type {number | undefined} When the editor has first read the stock. */
+  #seenMs;
   /** With this id, a delivery without a note counts once too. */
   #ownNote = `typed-${crypto.getRandomValues(new Uint8Array(8)).reduce((text, it) => text + it.toString(16), "")}`;
 
@@ -70,6 +72,7 @@ export class StockEditor {
     const taken_at = this.#terms.countedAt;
     const { shelves, taken_ms } = await call("shelves", { products, taken_at });
     for (const [sku, shelf] of shelves) this.shelves.set(sku, shelf);
+    this.#seenMs ??= taken_ms ?? undefined;
     this.#countedMs = taken_at ? (taken_ms ?? undefined) : undefined;
     for (const [sku, ms] of this.#typedMs) if (!taken_at) this.#typedMs.set(sku, ms ?? taken_ms ?? undefined);
   }
@@ -127,8 +130,10 @@ export class StockEditor {
       for (const key of /** @type {const} */ (["delivery", "count", "unshipped"]))
         if (!/^\d{1,9}$/.test(entry[key] ?? "0")) refuse(key, "Enter only digits, such as 1200");
       if (count && Number(unshipped) > Number(count)) refuse("unshipped", "Enter how many of the counted units are sold");
-      const typed = Number(delivery) > 0 ? [[this.#terms.note ?? this.#ownNote, Number(delivery)]] : [];
-      for (const [id, units] of [...notes, ...typed]) deliveries.push({ product, units, id });
+      const typedId = this.#terms.note ?? this.#ownNote;
+      if (delivery && notes.some(([id]) => id.toLowerCase() === typedId.toLowerCase())) refuse("delivery", "An upload has this delivery note too");
+      for (const [id, units] of notes) deliveries.push({ product, units, id });
+      if (Number(delivery) > 0) deliveries.push({ product, units: Number(delivery), id: typedId, seen_ms: this.#seenMs });
       if (!count) continue;
       counts.push({
         product,

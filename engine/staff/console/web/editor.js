@@ -74,7 +74,7 @@ async function edit(root, visit, start) {
   const stock = new StockEditor();
   await stock.lookUp([...firstSkus]);
   if (visit.left.aborted) return;
-  const chosen = { usual_orders: Boolean(form.usual_orders), keep_back: Boolean(form.keep_back) };
+  const chosen = { usual_orders: form.usual_orders === "true" || undefined, keep_back: form.keep_back === "true" || undefined };
   /** @type {Draft} */
   const first = { form, stock: { entries: {} }, template: {}, chosen };
   const steps = new StepList(first);

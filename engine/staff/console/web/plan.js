@@ -12,7 +12,7 @@ import { banner, choice, fill, h, name, note, toast } from "./view.js";
 /**
  * An origin is the drop from which a form comes, with the form that it had then.
  * @typedef {{source: {sale: string, is_copy?: boolean}, form: import("./form.js").Form}} Origin
- * @typedef {{origin?: Origin, form: import("./form.js").Form, counts?: object[], deliveries?: object[]}} Edited
+ * @typedef {{origin?: Origin, form: import("./form.js").Form, counts?: {product: string}[], deliveries?: {product: string}[]}} Edited
  * @typedef {import("./replies.js").ReviewBlock} Block
  * @typedef {import("./replies.js").ReviewedPlan} Plan
  */
@@ -29,14 +29,29 @@ const BLOCKS_SHOWN_MAX = 8;
 export async function review({ origin, form, ...stock }, warning, steps) {
   const patch = patchOf(origin?.form ?? {}, form);
   const request = { source: origin?.source, form: patch, ...stock };
-  let plan = await call("plan", request);
+  let plan = await readPlan();
   let isUndone = false;
+  /** @type {Promise<void> | undefined} */
+  let saving;
+
+  /** A product that she has worked on and a colleague has removed comes back whole, or not at all. */
+  async function readPlan() {
+    const first = await call("plan", request);
+    const stocked = [...(stock.counts ?? []), ...(stock.deliveries ?? [])].map((it) => it.product);
+    const touched = new Set([...stocked, ...Object.keys(patch.products ?? {})]);
+    const [loaded, current] = [origin?.form, first.current].map((it) => it?.products ?? {});
+    const isGone = (/** @type {string} */ sku) => touched.has(sku) && Object.hasOwn(loaded, sku) && !Object.hasOwn(current, sku);
+    const gone = Object.entries(form.products ?? {}).filter(([sku]) => isGone(sku));
+    if (gone.length === 0) return first;
+    patch.products = Object.fromEntries([...Object.entries(patch.products ?? {}), ...gone]);
+    return call("plan", request);
+  }
 
   async function save() {
     try {
       await call("save", { ...request, planned: plan.planned, agreed: plan.doubts });
     } catch (error) {
-      plan = await call("plan", request).catch(() => plan);
+      plan = await readPlan().catch(() => plan);
       // If nothing is left to do, only the answer to this attempt or an earlier one was lost.
       if (plan.changes.length > 0 || plan.obstacles.length > 0) {
         // The dialog restores its button first.
@@ -60,9 +75,12 @@ export async function review({ origin, form, ...stock }, warning, steps) {
     dialog.submit.hidden = plan.obstacles.length > 0 || plan.changes.length === 0;
   }
 
-  const dialog = ask({ title: `Review ${form.drop}`, content: null, confirm: "", act: save, cancel: "Back", isWide: true });
+  const act = () => (saving = save());
+  const dialog = ask({ title: `Review ${form.drop}`, content: null, confirm: "", act, cancel: "Back", isWide: true });
   draw();
-  if (await dialog.closed) return "saved";
+  await dialog.closed;
+  // A save goes on although its dialog is closed.
+  if (await saving?.then(() => true, () => false)) return "saved";
   return isUndone ? "undone" : "back";
 }
 

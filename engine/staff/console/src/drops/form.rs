@@ -90,6 +90,8 @@ pub(super) struct TypedDelivery {
     /// The number of its note, or else a random one. So it counts once.
     #[serde(deserialize_with = "parsed")]
     pub(super) id: ReservationKey,
+    /// If it is typed: when the editor has read the stock.
+    pub(super) seen_ms: Option<u64>,
 }
 
 impl EditedDrop {

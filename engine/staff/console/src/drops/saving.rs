@@ -106,7 +106,8 @@ async fn read_plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleResult<P
         }
     }
     let dated = edited.counts.iter().filter(|count| count.is_dated);
-    let moments = dated.map(|count| (count.product.clone(), count.taken_ms)).collect();
+    let typed = edited.deliveries.iter().filter_map(|it| Some((it.product.clone(), it.seen_ms?)));
+    let moments = dated.map(|count| (count.product.clone(), count.taken_ms)).chain(typed).collect();
     plan.doubts.extend(doubt_about_deliveries(desk, moments, &edited.agreed).await?);
     let state = format!("{}-{}", revision.unwrap_or(0), plan.revision());
     Ok(PlannedEdit { name, plan, state, current })

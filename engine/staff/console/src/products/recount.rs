@@ -1,5 +1,6 @@
-//! A delivery that was entered after the moment of a count comes on top of it. If its goods were on
-//! the shelf by then, they count twice, and only the person who has counted knows that.
+//! A delivery that was entered after the moment of a count comes on top of it, and so does one that
+//! a colleague has entered while the editor was open. Only the person knows whether the same goods
+//! would then count twice.
 
 use std::collections::HashMap;
 
@@ -13,7 +14,8 @@ use crate::error::ConsoleResult;
 /// The doubt names this many deliveries.
 const NAMED_MAX: usize = 3;
 
-/// `moments` has the products whose counts have a moment that the person has named.
+/// `moments` has the time of each dated count, and that at which the page has shown the stock of a
+/// product with a typed delivery.
 pub(crate) async fn doubt_about_deliveries(
     desk: &StaffDesk<'_>,
     moments: HashMap<ProductKey, u64>,
@@ -35,9 +37,9 @@ pub(crate) async fn doubt_about_deliveries(
     let more = later.len().checked_sub(NAMED_MAX).filter(|more| *more > 0);
     let named = Vec::from_iter(named.chain(more.map(|more| format!("{more} more")))).join(", ");
     let text = format!(
-        "A delivery was entered after the time of the count, and comes on top of it: {named}. If \
-         the count includes these units, take them off the count."
+        "A delivery was entered after your count, or since you opened the page: {named}. It comes \
+         on top of your numbers. If they include these units, take them off."
     );
-    let consent = "The count does not include these units".to_owned();
+    let consent = "My numbers do not include these units".to_owned();
     Ok((!later.is_empty()).then(|| Doubt { consent, ..DoubtKind::Repeat.doubt(text) }))
 }
