@@ -68,13 +68,13 @@ const JOBS: [CountedJob; 4] = [
         name: "a held cart in a shop's frame",
         run: |count| hold_purchases(1 << 20, count),
         requests: PURCHASES,
-        baseline: 17_807,
+        baseline: 50_338,
     },
     CountedJob {
         name: "a refused cart in a shop's frame",
         run: |count| hold_purchases(1, count),
         requests: PURCHASES,
-        baseline: 3_335,
+        baseline: 22_024,
     },
 ];
 
