@@ -128,11 +128,11 @@ export class StepList {
   }
 
   /**
-   * Adds what a control has changed. All keys in one field are one step.
+   * Adds what a control has changed. All keys in one field are one step. Returns whether it has changed anything.
    * @param {unknown} source @param {string} label @param {State} state
    */
   record(source, label, state) {
-    if (Object.keys(patchOf(this.#after, state)).length === 0) return;
+    if (Object.keys(patchOf(this.#after, state)).length === 0) return false;
     if (this.#steps.at(-1)?.source === source) this.#steps.pop();
     else this.#before = this.#after;
     const before = this.#before;
@@ -140,6 +140,7 @@ export class StepList {
     const apply = (/** @type {State} */ it) => patched(it, withoutOrphans(patch, before, it));
     this.#after = apply(before);
     if (Object.keys(patch).length > 0) this.#steps.push({ label, source, apply });
+    return true;
   }
 
   /** The list with its buttons. @param {() => unknown} undone */

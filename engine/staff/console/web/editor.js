@@ -112,8 +112,8 @@ async function edit(root, visit, start) {
 
   /** @param {unknown} source @param {string} label */
   function record(source, label) {
-    steps.record(source, label, shown.read());
-    drawSteps();
+    // A button that is drawn again loses a click that has begun.
+    if (steps.record(source, label, shown.read())) drawSteps();
   }
 
   /** @param {import("./replies.js").UploadedStock} file @param {import("./upload.js").Terms} terms */
