@@ -9,7 +9,8 @@ use crate::response::LedgerPosition;
 use crate::status::byte_enum;
 #[doc(hidden)]
 pub use crate::text::payment::PaymentText;
-pub use crate::text::payment::{Reference, ReferenceError, is_payment_id};
+pub use crate::text::payment::is_payment_id;
+pub use crate::text::reference::{Reference, ReferenceError};
 use crate::wire_type::layouts;
 use crate::{Answer, ReservationId, ReservationState, Status};
 
@@ -252,7 +253,16 @@ impl Answer {
     #[inline]
     pub fn reference_in(&self, cart: ReservationId) -> Option<Reference> {
         let held = self.cart().filter(|_| self.state() == ReservationState::Held)?;
-        Some(Reference::new(cart, self.sequence(), held.number, held.version))
+        let is_short = self.status().is_some_and(|status| self.has_drop_flag(status));
+        Some(Reference::new(cart, self.sequence(), held.number, held.version).short_if(is_short))
+    }
+
+    /// Says whether the reference of this held cart has the short text.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn with_short_reference(self, is_short: bool) -> Self {
+        self.with_drop_flag(is_short && self.state() == ReservationState::Held)
     }
 
     /// The payment has bought nothing. `sequence` is that of the event that says so.

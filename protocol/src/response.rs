@@ -54,7 +54,8 @@ layouts! {
             const FLAG_CART: u8 = 64;
             /// With `NotOpen`, the sale is paused. With `LimitReached`, the numbers count unpaid
             /// holds. With a product or its refused return, it is a capacity. With `IdConflict`,
-            /// `a` is the tag of a cart. With a repeated sale, its payment has failed.
+            /// `a` is the tag of a cart. With a repeated sale, its payment has failed. With a held
+            /// cart, its reference has the short text.
             const FLAG_OF_DROP: u8 = 128;
             /// In the answer to HoldPurchase, `c` is the end of the cart's turn, and no revision.
             const FLAG_TURN: u16 = 256;

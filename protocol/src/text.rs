@@ -27,7 +27,9 @@ mod kinds;
 #[doc(hidden)]
 mod list;
 pub(crate) mod payment;
+pub(crate) mod reference;
 mod round;
+mod short_reference;
 #[doc(hidden)]
 mod staff_mark;
 mod trace;

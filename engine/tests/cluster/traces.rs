@@ -109,7 +109,7 @@ impl ExpectedTraces {
             let answer = send(&line.replace("$r", &reference), &self.next(kinds).to_string());
             if forms == HOLD {
                 let (_, rest) = answer.split_once("reference").unwrap();
-                rest.trim_start_matches(['"', ':', ' '])[..44].clone_into(&mut reference);
+                rest.trim_start_matches(['"', ':', ' '])[..32].clone_into(&mut reference);
             }
         }
         send(&HOLD[form].replace("$a", &format!("X{id}")), "00-wröng");

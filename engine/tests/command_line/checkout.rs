@@ -139,7 +139,7 @@ fn a_purchase_is_held_settled_once_and_returned() {
         ("cart hold D TEE=2 --user bo", 1, "insufficient", "Only 1 is available"),
         ("payment notice REF", 0, "reserved", "deadline_ms"),
         ("payment return REF", 1, "unknown_reservation", "has bought no order"),
-        ("payment settle REFx pay-1", 2, "usage", "44 characters"),
+        ("payment settle REFx pay-1", 2, "usage", "expected a reference"),
         ("payment settle REF ''", 2, "usage", "1 to 200 bytes"),
         ("payment settle REF pay-1", 0, "sold", "C#1"),
         ("payment settle REF pay-2 --anew", 1, "refund", "paid_twice"),

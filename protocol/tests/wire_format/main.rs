@@ -15,6 +15,7 @@ mod line_order;
 mod malformed;
 mod reference;
 mod schedules;
+mod short_references;
 mod texts;
 mod tickets;
 mod version_2;

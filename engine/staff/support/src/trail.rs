@@ -226,7 +226,7 @@ async fn read_returns(client: &Client, user: UserId) -> Result<Vec<ItemReturn>, 
 }
 
 fn failed_payment_of(return_id: &ReservationKey) -> Option<Reference> {
-    return_id.text()?.strip_prefix(FAILED_PAYMENT_PREFIX)?.get(..Reference::TEXT_LEN)?.parse().ok()
+    return_id.text()?.strip_prefix(FAILED_PAYMENT_PREFIX)?.split([':', '/']).next()?.parse().ok()
 }
 
 fn replacement_of(return_id: &ReservationKey) -> Option<(ReplacementKind, ReservationKey)> {

@@ -310,7 +310,7 @@ impl ModelApplier<'_> {
         let place = plan.purchase.or(earlier.map(|it| (it.cart().0, it.number())));
         let Some((cart, number)) = place else { return Vec::new() };
         let reference = Reference::new(cart.into(), self.state.sequence + 1, number, version);
-        PaymentText { reference, id: &[] }.to_text()
+        PaymentText { reference: reference.short_if(self.format >= 7), id: &[] }.to_text()
     }
 
     /// Cancels the old lines of an order, and reserves those of a plan of which none fails.

@@ -330,8 +330,10 @@ impl dyn ShopState + '_ {
 
     /// The answer has the sequence of the reference, even if a takeover has given the hold another.
     pub(super) fn already_held(&self, hold: &ModelRecord) -> Answer {
-        let sequence = self.names().reference_of(hold).map_or(hold.sequence, |it| it.sequence());
+        let reference = self.names().reference_of(hold);
+        let sequence = reference.map_or(hold.sequence, |it| it.sequence());
         Answer::already(self.at(), Held, sequence, hold.deadline_ms)
+            .with_short_reference(reference.is_some_and(|it| it.is_short()))
     }
 
     pub(super) fn has_user_and_items(&self, order: &LastOrder, request: &SentCart<'_>) -> bool {

@@ -161,7 +161,9 @@ impl ModelApplier<'_> {
             self.record_ticket_use(request.terms.ticket_id, items[0].reserve.id);
         }
         self.end_wait(cart.key, ListStep::Withdrawn);
-        let reserved = reserved.of_cart(cart.number, items[0].version, row.revision);
+        let reserved = reserved
+            .of_cart(cart.number, items[0].version, row.revision)
+            .with_short_reference(request.terms.is_purchase() && self.format >= 7);
         Ok(vec![self.shop().with_turn_end(reserved, request, cart); items.len()])
     }
 

@@ -28,6 +28,8 @@ pub enum PaymentAnswer {
         sequence: u64,
         /// Whether any unit has come back.
         has_returns: bool,
+        /// Whether any is still sold.
+        has_units: bool,
     },
     /// It had bought its cart, but the money has not come.
     Failed,
@@ -40,8 +42,9 @@ impl Ledger {
     pub fn answer_to(&self, payment: PaymentText<'_>) -> Option<PaymentAnswer> {
         let cart = self.orders.named_cart(payment.reference.cart().0, &[]).ok()?;
         Some(match Purchase::of(&self.book(), &cart).earlier_answer(payment)? {
-            Refusal::Already(EarlierOutcome::Sold { sequence, returned, .. }) => {
-                PaymentAnswer::Sold { sequence, has_returns: returned > 0 }
+            Refusal::Already(EarlierOutcome::Sold { sequence, returned, still_sold }) => {
+                let has_units = returned == 0 || still_sold > 0;
+                PaymentAnswer::Sold { sequence, has_returns: returned > 0, has_units }
             }
             Refusal::Refunded { cause, .. } => PaymentAnswer::Refund(cause),
             _ => PaymentAnswer::Failed,

@@ -63,7 +63,7 @@ impl<'a> Purchase<'a> {
         let Some(hold) = &self.cart.last else { return false };
         let restore = log.restore();
         orders.reference(hold.head).is_some_and(|it| {
-            (it.number(), it.version()) == (hold.id.number, orders.order(hold.head).version())
+            it.suits(hold.id.number, orders.order(hold.head).version())
                 && (!restore.doubts_hold(it.sequence())
                     || restore.has_payments_after(it.sequence()))
         })
@@ -75,6 +75,7 @@ impl<'a> Purchase<'a> {
             return Ok(own);
         }
         let orders = self.book.orders;
+        let reference = self.with_place(reference);
         ensure(self.failed_sales(reference.number()).next().is_none(), RefundCause::Cancelled)?;
         let last = self.cart.last.as_ref().ok_or(RefundCause::TooLate)?.id.number;
         ensure(last.saturating_sub(reference.number()) < LATER_HOLDS_MAX, RefundCause::TooLate)?;
@@ -92,7 +93,7 @@ impl<'a> Purchase<'a> {
     pub(crate) fn holds_since(self, reference: Reference) -> Vec<u32> {
         let orders = self.book.orders;
         let last = self.cart.last.as_ref().map_or(0, |order| order.id.number);
-        let slots = (reference.number()..=last)
+        let slots = (self.with_place(reference).number()..=last)
             .filter_map(|number| orders.find(CartOrderId::new(&self.cart.name, number).id));
         slots.map(|slot| orders.head_of(slot)).collect()
     }
@@ -225,8 +226,8 @@ impl<'a> Purchase<'a> {
 
     fn doubt_from_forgetting(self, payment: PaymentText<'_>) -> Option<UnknownCause> {
         let OrderBook { log, orders, .. } = self.book;
-        let reference = payment.reference;
         let forgotten = orders.forgotten()?;
+        let reference = self.with_place(payment.reference);
         let may_be_refunded = forgotten.may_contain(refund_key(payment));
         // Once its time is over, the record of a hold can outlast the sale of its cart.
         let own = self.version_of(reference);
@@ -260,6 +261,7 @@ impl<'a> Purchase<'a> {
         self.cart.last.as_ref().is_some_and(|last| {
             let place = (last.id.number, orders.order(last.head).version());
             last.state != Confirmed
+                && !reference.lacks_place()
                 && orders.get(last.head).sequence < reference.sequence()
                 && orders.reference(last.head).is_some()
                 && place >= (reference.number(), reference.version())
@@ -279,6 +281,7 @@ impl<'a> Purchase<'a> {
     /// The version that has issued a reference.
     pub(crate) fn version_of(self, reference: Reference) -> Option<u32> {
         let orders = self.book.orders;
+        let reference = self.with_place(reference);
         let order = CartOrderId::new(&self.cart.name, reference.number()).id;
         let head = orders.find(line_id(order.into(), reference.version(), 1).0)?;
         let is_own =
@@ -286,8 +289,36 @@ impl<'a> Purchase<'a> {
         is_own.then_some(head)
     }
 
-    /// The same, or the sold order that this version has become. That can be folded, or have the
-    /// reference of another payment.
+    /// The same reference with a number and a version, also if its text has no space for them.
+    #[inline]
+    fn with_place(self, reference: Reference) -> Reference {
+        if reference.lacks_place() { self.find_place(reference) } else { reference }
+    }
+
+    /// Searches the holds that can still sell. If none has it, it gets the number of the first of
+    /// them, and a version that no order has.
+    #[cold]
+    fn find_place(self, reference: Reference) -> Reference {
+        let orders = self.book.orders;
+        let last = self.cart.last.as_ref().map(|order| &order.id).or(self.cart.next.as_ref());
+        let last = last.map_or(1, |id| id.number);
+        let first = last.saturating_sub(LATER_HOLDS_MAX).max(1);
+        let mut places = (first..=last).flat_map(|number| {
+            let order = CartOrderId::new(&self.cart.name, number).id;
+            let newest = orders.find(order).map(|slot| orders.order(orders.head_of(slot)));
+            let has_it = move |version: &u16| {
+                let head = orders.find(line_id(order.into(), *version, 1).0);
+                head.and_then(|head| orders.reference(head)) == Some(reference)
+            };
+            let versions = 1..=newest.map_or(0, |order| order.version());
+            versions.filter(has_it).map(move |version| (number, version))
+        });
+        let (number, version) = places.next().unwrap_or((first, 0));
+        Reference::new(reference.cart(), reference.sequence(), number, version)
+    }
+
+    /// The version that has issued a reference, or the sold order that this version has become.
+    /// That can be folded, or have the reference of another payment.
     pub(crate) fn paid_for(self, reference: Reference) -> Option<u32> {
         let orders = self.book.orders;
         self.version_of(reference).or_else(|| {

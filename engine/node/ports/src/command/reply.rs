@@ -17,6 +17,7 @@ use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, ReturnTermsJson,
     SaleJson,
 };
+use sluice_protocol::cart::split_cart_order_id;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{Answer, RefusedField};
@@ -72,6 +73,18 @@ pub struct HeldCart {
     pub(crate) reference: Reference,
     pub(crate) turn_ends_ms: Option<u64>,
     pub(crate) items: Vec<ShownItem>,
+}
+
+impl HeldCart {
+    /// The number of its order in the cart.
+    #[inline]
+    pub(crate) fn number(&self) -> u16 {
+        if !self.reference.lacks_place() {
+            return self.reference.number();
+        }
+        let place = self.order.text().and_then(|id| split_cart_order_id(id.as_bytes()));
+        place.expect("the order belongs to a cart").1
+    }
 }
 
 /// What a command has read.

@@ -185,7 +185,7 @@ values! {
     /// The format of the response. Default: `json`.
     IsCsvValue(bool) = ChoiceRule(&[("json", false), ("csv", true)]);
     /// What is paid for, as the hold of the cart has returned it.
-    ReferenceValue(Reference) = text("r[A-Za-z0-9_-]{43}", "the unchanged reference of a hold");
+    ReferenceValue(Reference) = text("([A-Za-z0-9]{32}|r[A-Za-z0-9_-]{43})", "the unchanged reference of a hold");
     /// An admission ticket.
     TicketValue(Ticket) = text(TICKET_PATTERN, "150 characters of base64url, without padding");
     /// The signed proof of a join.

@@ -18,7 +18,7 @@ pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> boo
             write_start("reserved", cart.sequence, Some(cart.deadline_ms), cart.repeated, body);
             body.extend([r#","order":""#, order, r#"","version":"#, digits.format(cart.version)]);
             body.extend([r#","revision":""#, digits.format(cart.revision), "\""]);
-            let mut text = [0; Reference::TEXT_LEN];
+            let mut text = [0; Reference::TEXT_LEN_MAX];
             body.extend([r#","reference":""#, cart.reference.write_text(&mut text), "\""]);
             if let Some(time_ms) = cart.turn_ends_ms {
                 body.extend([r#","turn_ends_ms":""#, digits.format(time_ms), "\""]);

@@ -102,8 +102,8 @@ impl AnswerWriter {
 
     fn held(&mut self, cart: &HeldCart) {
         self.number(HELD);
-        self.text(cart.reference.write_text(&mut [0; Reference::TEXT_LEN]));
-        self.number(cart.reference.number().into());
+        self.text(cart.reference.write_text(&mut [0; Reference::TEXT_LEN_MAX]));
+        self.number(cart.number().into());
         self.number(cart.deadline_ms);
         self.number(cart.turn_ends_ms.unwrap_or(0));
         for item in &cart.items {

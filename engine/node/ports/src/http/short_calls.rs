@@ -83,7 +83,7 @@ impl ShortAnswers {
 fn write_held(cart: &HeldCart, body: &mut String) {
     let mut digits = itoa::Buffer::new();
     body.push_str(r#"["held",""#);
-    body.push_str(cart.reference.write_text(&mut [0; Reference::TEXT_LEN]));
+    body.push_str(cart.reference.write_text(&mut [0; Reference::TEXT_LEN_MAX]));
     body.push_str("\",");
     write_string(cart.order.text().expect("no UUID has a #"), body);
     body.push(',');

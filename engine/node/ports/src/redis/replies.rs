@@ -104,7 +104,7 @@ impl RespEncoder {
         self.pair("order", cart.order.text().expect("no UUID has a #"));
         self.pair("version", digits.format(cart.version));
         self.pair("revision", digits.format(cart.revision));
-        self.pair("reference", cart.reference.write_text(&mut [0; Reference::TEXT_LEN]));
+        self.pair("reference", cart.reference.write_text(&mut [0; Reference::TEXT_LEN_MAX]));
         if let Some(time_ms) = cart.turn_ends_ms {
             self.pair("turn_ends_ms", digits.format(time_ms));
         }

@@ -65,6 +65,7 @@ impl Holds<'_, '_> {
         let mut head = None;
         let reference = terms.purchase.map(|(cart, number)| {
             Reference::new(cart.into(), self.log.sequence() + 1, number, version)
+                .short_if(self.log.rules().short_references)
         });
         for ((wanted, quantity, is_component), portion) in demand.portions().zip(1..) {
             let id = line_id(order, version, portion);

@@ -101,7 +101,7 @@ impl OlderCommands<'_, '_> {
             self.orders.follow_in_cart(ended, head);
         }
         self.purchases().use_turns_and_ticket(id.id, ticket, demand);
-        Ok(CartOutcome::new(Ok(held), id.number, version, row.revision).with_hold(head))
+        Ok(CartOutcome::new(Ok(held), id.number, version, row.revision).with_hold(head, false))
     }
 
     /// Confirms the last order of a cart, if it has the user and the items that were paid for.

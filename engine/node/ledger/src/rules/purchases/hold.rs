@@ -100,7 +100,8 @@ impl Purchases<'_, '_> {
             self.orders.follow_in_cart(cart.last_head().filter(|_| old.is_empty()), head);
         }
         self.use_turns_and_ticket(id.id, ticket, demand);
-        Ok(CartOutcome::new(Ok(held), id.number, version, row.revision).with_hold(head))
+        let outcome = CartOutcome::new(Ok(held), id.number, version, row.revision);
+        Ok(outcome.with_hold(head, self.log.rules().short_references))
     }
 
     /// All checks of a hold that takes units. `demand` knows its cart, and gets its items.

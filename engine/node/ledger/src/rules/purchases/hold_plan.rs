@@ -100,6 +100,8 @@ fn has_wanted_terms(request: &HoldRequest<'_>, book: &OrderBook<'_>, head: u32) 
 pub(super) fn already_held(purchase: Purchase<'_>, head: u32) -> CartOutcome {
     let orders = purchase.book.orders;
     let mut hold = *orders.get(head);
-    hold.sequence = orders.reference(head).map_or(hold.sequence, |it| it.sequence());
-    purchase.outcome(Err(purchase.book.earlier_outcome(&hold))).with_hold(head)
+    let reference = orders.reference(head);
+    hold.sequence = reference.map_or(hold.sequence, |it| it.sequence());
+    let outcome = purchase.outcome(Err(purchase.book.earlier_outcome(&hold)));
+    outcome.with_hold(head, reference.is_some_and(|it| it.is_short()))
 }

@@ -165,6 +165,8 @@ rules! {
     /// The change of a drop can have several deliveries for one product. One without the name of a
     /// drop sets only titles.
     enters_sheets: 7,
+    /// A new reference has the short text.
+    short_references: 7,
 }
 
 impl Rules {

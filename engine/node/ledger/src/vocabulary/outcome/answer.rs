@@ -219,6 +219,7 @@ impl ToAnswer for CartOutcome {
             .to_answer(at)
             .of_cart(self.number, self.version, self.revision)
             .with_turn_end(self.turn_ends_ms)
+            .with_short_reference(self.has_short_reference)
     }
 }
 

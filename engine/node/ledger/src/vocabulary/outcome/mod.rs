@@ -169,16 +169,25 @@ pub(crate) struct CartOutcome {
     pub(crate) turn_ends_ms: u64,
     /// The first slot of the order, if it holds the items of the request.
     pub(crate) hold: Option<u32>,
+    pub(crate) has_short_reference: bool,
 }
 
 impl CartOutcome {
     #[inline]
     pub(crate) fn new(decision: Decision, number: u16, version: u16, revision: u64) -> Self {
-        Self { decision, number, version, revision, turn_ends_ms: 0, hold: None }
+        Self {
+            decision,
+            number,
+            version,
+            revision,
+            turn_ends_ms: 0,
+            hold: None,
+            has_short_reference: false,
+        }
     }
 
     #[inline]
-    pub(crate) fn with_hold(self, head: u32) -> Self {
-        Self { hold: Some(head), ..self }
+    pub(crate) fn with_hold(self, head: u32, has_short_reference: bool) -> Self {
+        Self { hold: Some(head), has_short_reference, ..self }
     }
 }

@@ -13,6 +13,7 @@ use crate::ledger_support::restores::{resume, runs_of, take_over};
 use crate::ledger_support::{load, sections};
 
 mod after_the_sale;
+mod short_references;
 mod slow;
 
 const GUEST: u64 = 6;

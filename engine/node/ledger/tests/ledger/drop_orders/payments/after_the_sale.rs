@@ -15,7 +15,12 @@ impl Shop {
     }
 
     /// With the id of a payment, it says that this has failed.
-    fn take_back(&mut self, reference: Reference, failed: &str, writes_off: bool) -> Status {
+    pub(super) fn take_back(
+        &mut self,
+        reference: Reference,
+        failed: &str,
+        writes_off: bool,
+    ) -> Status {
         let prefix = if failed.is_empty() { "return:" } else { FAILED_PAYMENT_PREFIX };
         let name = format!("{prefix}{reference}");
         let line = ReturnItem::new(ReservationKey::from(&name[..]).id(), ReservationId(0), None);
