@@ -1,8 +1,8 @@
 //! Text files as editors and shells save them: in UTF-8 or UTF-16, with or without a byte order
 //! mark, and with any line ending.
 //!
-//! The standard library decodes UTF-16. Deliberately not here: code pages, because a file does
-//! not say which one it has. No message quotes a file, because it may contain a secret.
+//! A code page must be named, because a file does not say which one it has. No message quotes
+//! a file, because it may contain a secret.
 
 #![forbid(unsafe_code)]
 
@@ -10,11 +10,11 @@ use std::fs::File;
 use std::io::{self, BufRead, Chain, Cursor, Read};
 use std::path::Path;
 
-/// The number of bytes that show the encoding.
-const START_LEN: u64 = 4;
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
+use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
 
-/// Reads two bytes of UTF-16 in their byte order.
-type Utf16Unit = fn([u8; 2]) -> u16;
+/// The number of bytes that show the kind of a file.
+const START_LEN: u64 = 4;
 
 /// The number of bytes that are converted at a time.
 const CHUNK_LEN: u64 = 64 << 10;
@@ -23,25 +23,29 @@ const CHUNK_LEN: u64 = 64 << 10;
 /// memory. Bytes that are invalid in UTF-8 pass unchanged.
 #[derive(Debug)]
 pub struct TextReader<R> {
-    input: Chain<Cursor<Vec<u8>>, R>,
-    /// Joins two bytes of UTF-16. `None` for UTF-8.
-    utf16_unit: Option<Utf16Unit>,
-    /// The first half of a surrogate pair at the end of the last chunk.
-    surrogate: Option<u16>,
+    input: DecodeReaderBytes<Chain<Cursor<Vec<u8>>, R>, Vec<u8>>,
     /// Whether the last chunk has ended with a carriage return.
     is_after_return: bool,
     converted: Cursor<Vec<u8>>,
 }
 
 impl<R: Read> TextReader<R> {
-    /// Reads the first bytes to find the encoding.
+    /// Reads UTF-8 or UTF-16.
     ///
     /// # Errors
     /// The input cannot be read, or is not such a text.
-    pub fn new(mut input: R) -> io::Result<Self> {
+    pub fn new(input: R) -> io::Result<Self> {
+        Self::with_encoding(input, None)
+    }
+
+    /// A byte order mark overrides the encoding.
+    ///
+    /// # Errors
+    /// As [`Self::new`].
+    pub fn with_encoding(mut input: R, encoding: Option<&'static Encoding>) -> io::Result<Self> {
         let mut start = Vec::new();
         input.by_ref().take(START_LEN).read_to_end(&mut start)?;
-        let (mark_len, utf16_unit): (usize, Option<Utf16Unit>) = match start[..] {
+        let unmarked = match start[..] {
             [0xFF, 0xFE, 0, 0] | [0, 0, 0xFE, 0xFF] => {
                 return Err(invalid("it is in UTF-32: save it as UTF-8"));
             }
@@ -49,38 +53,25 @@ impl<R: Read> TextReader<R> {
                 return Err(invalid("it is a workbook or an archive: save it as CSV or as text"));
             }
             [0x1F, 0x8B, ..] => return Err(invalid("it is compressed: unpack it first")),
-            [0xEF, 0xBB, 0xBF, ..] => (3, None),
-            [0xFF, 0xFE, ..] => (2, Some(u16::from_le_bytes)),
-            [0xFE, 0xFF, ..] => (2, Some(u16::from_be_bytes)),
-            [1..=0xFF, 0, ..] => (0, Some(u16::from_le_bytes)),
-            [0, 1..=0xFF, ..] => (0, Some(u16::from_be_bytes)),
-            _ => (0, None),
+            [1..=0xFF, 0, ..] => Some(UTF_16LE),
+            [0, 1..=0xFF, ..] => Some(UTF_16BE),
+            _ => None,
         };
-        let input = Cursor::new(start.split_off(mark_len)).chain(input);
-        let converted = Cursor::default();
-        Ok(Self { input, utf16_unit, surrogate: None, is_after_return: false, converted })
-    }
-
-    /// Returns the next chunk in UTF-8. It is empty only at the end.
-    fn read_chunk(&mut self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.input.by_ref().take(CHUNK_LEN).read_to_end(&mut bytes)?;
-        let Some(unit) = self.utf16_unit else { return Ok(bytes) };
-        let damaged = || invalid("it starts in UTF-16, but a later part has another encoding");
-        let (pairs, []) = bytes.as_chunks::<2>() else { return Err(damaged()) };
-        let mut units: Vec<u16> =
-            self.surrogate.take().into_iter().chain(pairs.iter().copied().map(unit)).collect();
-        if bytes.len() as u64 == CHUNK_LEN {
-            self.surrogate = units.pop_if(|last| (0xD800..0xDC00).contains(last));
-        }
-        String::from_utf16(&units).map(String::into_bytes).map_err(|_| damaged())
+        let is_marked = Encoding::for_bom(&start).is_some();
+        let input = DecodeReaderBytesBuilder::new()
+            .encoding(encoding.or(unmarked).filter(|_| !is_marked))
+            .utf8_passthru(true)
+            .strip_bom(true)
+            .build(Cursor::new(start).chain(input));
+        Ok(Self { input, is_after_return: false, converted: Cursor::default() })
     }
 }
 
 impl<R: Read> BufRead for TextReader<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         while self.converted.fill_buf()?.is_empty() {
-            let mut bytes = self.read_chunk()?;
+            let mut bytes = Vec::new();
+            self.input.by_ref().take(CHUNK_LEN).read_to_end(&mut bytes)?;
             if bytes.is_empty() {
                 break;
             }

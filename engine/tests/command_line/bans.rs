@@ -52,6 +52,8 @@ fn a_wrong_input_bans_no_user() {
     let shop = TestShop::start();
     let error = shop.expect("(seq 6000; echo alice) | sluice ban add --file -", 2, "usage");
     assert_eq!(error["lines"][0]["line"], 6_001);
+    let error = shop.expect("seq 4300000 | sluice ban add --file -", 2, "usage");
+    assert!(error["message"].as_str().unwrap().contains("more than 4194304 lines"), "{error}");
     for arguments in ["--file -", "--file missing.txt", "7 --until 2020-01-01T00:00Z"] {
         shop.expect(&format!("sluice ban add {arguments}"), 2, "usage");
     }

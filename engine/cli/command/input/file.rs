@@ -53,15 +53,10 @@ pub(crate) fn usage_error(message: impl Into<String>) -> CommandError {
 }
 
 fn open_text(path: &Path, encoding: Option<TextEncoding>) -> io::Result<impl BufRead> {
-    let mut input: Box<dyn Read> = if is_standard_input(path) {
+    let input: Box<dyn Read> = if is_standard_input(path) {
         Box::new(io::stdin().lock())
     } else {
         Box::new(File::open(path)?)
     };
-    if let Some(encoding) = encoding {
-        let mut bytes = Vec::new();
-        input.read_to_end(&mut bytes)?;
-        input = Box::new(io::Cursor::new(encoding.decode(&bytes)));
-    }
-    TextReader::new(input)
+    TextReader::with_encoding(input, encoding.map(|it| it.0))
 }

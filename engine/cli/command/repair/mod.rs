@@ -4,6 +4,7 @@
 //! - `reconcile_output`: what `sluice reconcile` prints; `statement_source`: what it compares with
 //! - `reconcile_repair`, `table_owner`: its flags `--repair`, `--take-back` and `--new-table`
 //! - `printed_commands`: completes the commands in its messages, and in those of the sinks
+//! - `books`: `sluice reconcile --payments`
 //! - `catch_up`: `sluice reconcile --catch-up`; `last_instant`: its payments and its sales
 //! - `record_files`: its flags for a shop without an order table; `records`: reads what they name
 //! - `resume`: `sluice resume`, with `old_nodes` for its check of the old cluster
@@ -12,6 +13,7 @@
 //! - `dead_letter`: `sluice dead`
 //! - `database`: the arguments for the shop's database
 
+mod books;
 pub(super) mod catch_up;
 pub(super) mod database;
 pub(super) mod dead_letter;

@@ -3,6 +3,7 @@
 //! It only reports differences, unless a flag such as `--repair` or `--catch-up` is given.
 //! Deliberately not here: the comparison ([`sluice_sink::reconcile`]).
 
+use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
@@ -16,6 +17,7 @@ use sluice_sink::reconcile::repair::RepairPlan;
 use sluice_sink::reconcile::session::OrderDatabase;
 use sluice_sink::reconcile::{DetailedStatement, Finding, ReconcileReport, StatementTexts};
 
+use super::books::{self, PeriodArgs};
 use super::catch_up;
 use super::printed_commands::PrintedCommands;
 use super::reconcile_databases::{DatabaseArgs, OrderTargets};
@@ -32,13 +34,14 @@ use crate::command::input::time::parse_duration;
 use crate::command::ops_client::{OpsArgs, OpsClient};
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
+use crate::command::stock::payment_list::{PaymentList, fetch_ledger};
 
-/// Compare the table of orders with the server, and list the differences.
+/// Compare the table of orders or a provider's payments with the server, and list the differences.
 #[derive(Debug, Args)]
 #[command(after_help = EXIT_CODES)]
 #[command(group(
     clap::ArgGroup::new("work")
-        .args(["postgres", "mysql", "catch_up"])
+        .args(["postgres", "mysql", "catch_up", "payments"])
         .required(true)
         .multiple(true)
 ))]
@@ -69,6 +72,8 @@ pub struct ReconcileArgs {
     owner: TableOwnerArgs,
     #[command(flatten)]
     files: RecordFiles,
+    #[command(flatten)]
+    period: PeriodArgs,
     /// Send the result to each ops port, which exports it as a metric
     #[arg(long)]
     report: bool,
@@ -79,7 +84,8 @@ pub struct ReconcileArgs {
 /// The end of `sluice reconcile --help`.
 const EXIT_CODES: &str = "\
 Exit codes:
-   0  all orders and returns since the start of the sink are equal
+   0  all orders and returns since the start of the sink are equal, or all
+      payments in the period of the file agree
    1  there are differences, a catch-up has findings, or the comparison is impossible
    2  the command line is wrong, the TLS connection to the database failed, or
       the addresses belong to different clusters or are not those of the sink
@@ -92,9 +98,12 @@ impl ReconcileArgs {
                 self.run_catch_up(&client, tables).await
             });
         }
-        if self.files.is_given() {
-            let error = usage_error("--messages, --nats and --payments need --catch-up");
+        if self.files.has_messages() {
+            let error = usage_error("--messages and --nats need --catch-up");
             return printer::print_result(Err(error), self.remote.is_json());
+        }
+        if let Some(path) = self.files.payments() {
+            return self.compare_payments(path);
         }
         match self.database.targets() {
             Ok(targets) if self.owner.take_back => self.remote.run(async |client| {
@@ -114,6 +123,21 @@ impl ReconcileArgs {
             }),
             Err(error) => printer::print_result(Err(error), self.remote.is_json()),
         }
+    }
+
+    fn compare_payments(&self, path: &Path) -> Exit {
+        let is_about_table = self.database.has_flag() || self.at.is_some() || self.owner.take_back;
+        let list = match is_about_table || self.repair || self.report {
+            true => Err(usage_error(
+                "--payments compares no table: leave out the flags for one, and run the command \
+                 again for the table",
+            )),
+            false => PaymentList::read(path),
+        };
+        self.remote.run_with(list, async |client, list| {
+            let ledger = fetch_ledger(&self.ops.choose(&self.remote)?, &client)?;
+            books::compare(list, ledger, &self.period, self.limit as usize)
+        })
     }
 
     /// `None` if the catch-up has other records, and no flag names a database.

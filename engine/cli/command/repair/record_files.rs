@@ -2,7 +2,7 @@
 //!
 //! Deliberately not here: the formats (`records`), and the takeover (`catch_up`).
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use serde_json::Value as Json;
@@ -26,7 +26,7 @@ pub(crate) struct RecordFiles {
     messages: Vec<PathBuf>,
     #[command(flatten)]
     nats: NatsStreamArgs,
-    /// Catch up from your provider's export of all payments, from after the old nodes have stopped
+    /// Your provider's export of its payments, to compare with or to catch up from
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     payments: Option<PathBuf>,
 }
@@ -48,6 +48,10 @@ impl RecordFiles {
 
     pub(crate) fn has_payments(&self) -> bool {
         self.payments.is_some()
+    }
+
+    pub(crate) fn payments(&self) -> Option<&Path> {
+        self.payments.as_deref()
     }
 
     pub(crate) fn has_messages(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Reads a provider's list of payments, and checks it against a copy of the ledger.
 //!
-//! Deliberately not here: what the list would do (`payment_plan`).
+//! Deliberately not here: what it would do after a restore (`payment_plan`), and the comparison on
+//! any other day (`repair::books`).
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -11,9 +12,11 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use sluice_client::Client;
 use sluice_input::quote;
-use sluice_server::backup::ledger_copy::{self, Ledger};
+use sluice_protocol::payment::PaymentText;
+use sluice_protocol::restore::payments::PaymentState;
+use sluice_server::backup::ledger_copy::{self, Ledger, PaymentAnswer};
 use sluice_stock_file::payments::{
-    PaymentFileError, ProviderList, ProviderPayment, read_provider_list,
+    PaymentFileError, ProviderList, ProviderPayment, check_list_size, read_provider_list,
 };
 
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
@@ -28,7 +31,46 @@ const ROWS_IN_JSON_MAX: usize = 1000;
 const LAST_SALE_AGE_MS: u64 = 86_400_000;
 
 /// A list whose rows are clear.
-pub(crate) struct PaymentList(pub(super) ProviderList);
+pub(crate) struct PaymentList(pub(crate) ProviderList);
+
+/// How a payment and its answer in the ledger can disagree. Each needs something from staff.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Disagreement {
+    /// The provider has money, and the payment has no answer.
+    ChargeWithoutSale,
+    /// The order is sold, and no money has come.
+    SaleWithoutCharge,
+    /// The order is sold, and all money has gone back.
+    StillSold,
+    /// Some money has gone back, and no unit has.
+    RefundWithoutReturn,
+    /// The payment has bought nothing, and the provider still has it.
+    RefundDue,
+    /// Units have come back, and no money has gone back.
+    ReturnWithoutRefund,
+}
+
+impl Disagreement {
+    /// `None` if the two sides agree.
+    pub(crate) fn of(row: &ProviderPayment, answer: Option<PaymentAnswer>) -> Option<Self> {
+        let is_kept = row.state.is_live();
+        let Some(answer) = answer else { return is_kept.then_some(Self::ChargeWithoutSale) };
+        let PaymentAnswer::Sold { has_returns, has_units, .. } = answer else {
+            return is_kept.then_some(Self::RefundDue);
+        };
+        match row.state {
+            _ if row.has_partial_refund => (!has_returns).then_some(Self::RefundWithoutReturn),
+            PaymentState::GivenBack => has_units.then_some(Self::StillSold),
+            state if state.has_money() => has_returns.then_some(Self::ReturnWithoutRefund),
+            _ if has_units => Some(Self::SaleWithoutCharge),
+            _ => is_kept.then_some(Self::RefundDue),
+        }
+    }
+}
+
+pub(crate) fn text_of(row: &ProviderPayment) -> PaymentText<'_> {
+    PaymentText { reference: row.reference, id: row.id.as_bytes() }
+}
 
 /// Fetches all that the cluster has answered so far.
 pub(in crate::command) fn fetch_ledger(
@@ -52,7 +94,9 @@ impl PaymentList {
         let mut input: Box<dyn Read> = if is_standard_input(path) {
             Box::new(io::stdin().lock())
         } else {
-            Box::new(File::open(path).map_err(|error| unreadable(error.to_string()))?)
+            let file = File::open(path).map_err(|error| unreadable(error.to_string()))?;
+            check_list_size(file.metadata().map_or(0, |it| it.len())).map_err(unreadable)?;
+            Box::new(file)
         };
         read_provider_list(&mut input).map(Self).map_err(|error| match error {
             PaymentFileError::File(cause) => unreadable(cause),
@@ -107,7 +151,7 @@ fn other_ids(row: &ProviderPayment, known: &[u8]) -> CommandError {
     usage_error(format!(
         "the list has other ids than your shop has settled with, such as {} for the sale of {}. \
          Export these ids as the column `payment`: those of payments or orders, and not of their \
-         charges or captures. No payment was taken over",
+         charges or captures. Nothing was changed",
         quote(&row.id),
         quote(&String::from_utf8_lossy(known))
     ))
@@ -116,7 +160,7 @@ fn other_ids(row: &ProviderPayment, known: &[u8]) -> CommandError {
 fn misplaced(row: &ProviderPayment) -> CommandError {
     usage_error(format!(
         "the payment {} in row {} has bought an order with another reference. Was a column sorted \
-         alone, or is the list from another shop? Export it again. No payment was taken over",
+         alone, or is the list from another shop? Export it again. Nothing was changed",
         quote(&row.id),
         row.row
     ))
@@ -125,7 +169,7 @@ fn misplaced(row: &ProviderPayment) -> CommandError {
 /// `rows` has the number of each row, and its cause.
 fn rows_error(name: &str, rows: &[(u32, String)]) -> CommandError {
     let count = count_of(rows.len() as u64, "row");
-    let message = format!("no payment of {name} was taken over, because of {count}:");
+    let message = format!("cannot use {name}, because of {count}:");
     let shown = rows.iter().take(ROWS_SHOWN_MAX);
     let mut lines: Vec<String> =
         shown.map(|(row, cause)| format!("  row {row}: {cause}")).collect();

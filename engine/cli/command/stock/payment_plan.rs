@@ -15,7 +15,7 @@ use sluice_protocol::{ProductId, UserId};
 use sluice_server::backup::ledger_copy::{ClaimStanding, Ledger, PaymentAnswer, PaymentClaim};
 use sluice_stock_file::payments::ProviderPayment;
 
-use super::payment_list::PaymentList;
+use super::payment_list::{Disagreement, PaymentList, text_of};
 use crate::command::output::{
     CommandError, CommandOutput, Exit, grouped, printer, product_json, user_json,
 };
@@ -239,13 +239,13 @@ impl<'a> PaymentPlan<'a> {
             return is_open;
         };
         self.known += 1;
-        match (answer, row.state.is_live()) {
-            (PaymentAnswer::Sold { has_returns: false, .. }, false) => self.still_sold.push(row),
-            (PaymentAnswer::Sold { sequence, .. }, true) => {
+        match (answer, Disagreement::of(row, Some(answer))) {
+            (PaymentAnswer::Sold { sequence, .. }, _) if row.state.is_live() => {
                 let is_lost = (status.last_known() + 1..=status.gap_end()).contains(&sequence);
                 self.lost_sales.extend((is_lost && !status.is_selling()).then_some(row));
             }
-            (PaymentAnswer::Refund(cause), true) => self.refunds_due.push((row, cause)),
+            (PaymentAnswer::Sold { has_returns: false, .. }, Some(_)) => self.still_sold.push(row),
+            (PaymentAnswer::Refund(cause), Some(_)) => self.refunds_due.push((row, cause)),
             _ => {}
         }
         false
@@ -333,10 +333,6 @@ async fn find_products(
     let keys: Vec<ProductKey> = keys.into_iter().cloned().collect();
     let found = client.find_products(&keys).await?;
     Ok(keys.into_iter().zip(found).filter_map(|(key, found)| Some((key, found?.id))).collect())
-}
-
-fn text_of(row: &ProviderPayment) -> PaymentText<'_> {
-    PaymentText { reference: row.reference, id: row.id.as_bytes() }
 }
 
 fn head_of(row: &ProviderPayment) -> PaymentHead {

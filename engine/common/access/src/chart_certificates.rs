@@ -2,10 +2,11 @@
 
 use std::error::Error;
 
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
 use rcgen::{CertificateParams, DnType, DnValue, Issuer, KeyIdMethod, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use time::{Duration, OffsetDateTime};
 use x509_cert::der::asn1::{Any, ObjectIdentifier};
 use x509_cert::der::{Decode, Encode, Tag};
 use x509_cert::ext::pkix::SubjectKeyIdentifier;
@@ -14,8 +15,8 @@ use x509_cert::{Certificate, TbsCertificate};
 
 use crate::test_certificates::{authority_parameters, node_parameters};
 
-const AUTHORITY_DAYS: i64 = 3650;
-const NODE_DAYS: i64 = 730;
+const AUTHORITY_DAYS: u64 = 3650;
+const NODE_DAYS: u64 = 730;
 
 const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
 
@@ -65,10 +66,8 @@ impl ChartCertificate {
 
     /// Whether a certificate of the nodes has its key, and at least half of its time is left.
     pub fn is_fresh(&self) -> bool {
-        let due = OffsetDateTime::now_utc() + Duration::days(NODE_DAYS / 2);
-        let end = |it: TbsCertificate| {
-            OffsetDateTime::UNIX_EPOCH + it.validity().not_after.to_unix_duration()
-        };
+        let due = SystemTime::now() + Duration::from_hours(24 * NODE_DAYS / 2);
+        let end = |it: TbsCertificate| UNIX_EPOCH + it.validity().not_after.to_unix_duration();
         self.read_key().is_ok() && self.parse().is_ok_and(|it| end(it) > due)
     }
 

@@ -7,13 +7,13 @@ use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
 use rustls::pki_types::ServerName;
-use time::{Duration, OffsetDateTime};
 
 use crate::tls::TlsFiles;
 
@@ -21,7 +21,7 @@ use crate::tls::TlsFiles;
 pub const LOOPBACK_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// How many days the certificates are valid.
-pub const VALID_DAYS: i64 = 365;
+pub const VALID_DAYS: u64 = 365;
 
 /// The files of a test cluster. All its nodes use the same ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ fn sign(hosts: &[String]) -> Result<[String; 3], rcgen::Error> {
 
 pub(crate) fn authority_parameters(
     name: &str,
-    days: i64,
+    days: u64,
 ) -> Result<CertificateParams, rcgen::Error> {
     let mut ca = parameters(name, Vec::new(), days)?;
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -105,7 +105,7 @@ pub(crate) fn authority_parameters(
 pub(crate) fn node_parameters(
     name: &str,
     hosts: Vec<String>,
-    days: i64,
+    days: u64,
 ) -> Result<CertificateParams, rcgen::Error> {
     let mut node = parameters(name, hosts, days)?;
     node.use_authority_key_identifier_extension = true;
@@ -118,13 +118,13 @@ pub(crate) fn node_parameters(
 fn parameters(
     name: &str,
     hosts: Vec<String>,
-    days: i64,
+    days: u64,
 ) -> Result<CertificateParams, rcgen::Error> {
     let mut parameters = CertificateParams::new(hosts)?;
-    let now = OffsetDateTime::now_utc();
+    let now = rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed().unwrap_or_default();
     parameters.distinguished_name.push(DnType::CommonName, name);
     // The clock of another machine may lag.
-    parameters.not_before = now - Duration::days(1);
-    parameters.not_after = now + Duration::days(days);
+    parameters.not_before = now - Duration::from_hours(24);
+    parameters.not_after = now + Duration::from_hours(24 * days);
     Ok(parameters)
 }

@@ -13,7 +13,7 @@ pub const ENCODING_ADVICE: &str = "save the file as UTF-8, or name its encoding 
 
 /// An encoding, such as `gbk` or `windows-1250`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TextEncoding(&'static Encoding);
+pub struct TextEncoding(pub &'static Encoding);
 
 impl TextEncoding {
     /// The code page of Windows in Western Europe and in America.

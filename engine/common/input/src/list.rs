@@ -8,9 +8,10 @@
 //!
 //! Deliberately not here: the meaning of the columns, and so which line is the header.
 
+use std::collections::VecDeque;
 use std::io::{self, BufRead, Read};
 
-use csv_core::{ReadFieldResult, ReaderBuilder};
+use csv::{ReaderBuilder, StringRecord};
 use sluice_text_file::trim;
 
 use crate::error::quote;
@@ -46,7 +47,7 @@ pub struct ListReader<R> {
     /// The separator of the header.
     separator: Option<char>,
     /// The parser for the last separator. It costs more to create than a row costs to parse.
-    parser: Option<(char, csv_core::Reader)>,
+    parser: Option<(char, csv::Reader<VecDeque<u8>>)>,
 }
 
 impl<R: BufRead> ListReader<R> {
@@ -154,24 +155,24 @@ impl<R: BufRead> ListReader<R> {
         }
         self.parser.take_if(|(other, _)| *other != separator);
         let (_, parser) = self.parser.get_or_insert_with(|| {
-            (separator, ReaderBuilder::new().delimiter(separator as u8).build())
+            let mut builder = ReaderBuilder::new();
+            builder.delimiter(separator as u8).has_headers(false).flexible(true);
+            (separator, builder.from_reader(VecDeque::new()))
         });
-        parser.reset();
         // The parser knows quotes only at the start of a cell.
         let is_padded = |part: &&str| part.ends_with(separator);
         let text = edit_outside_quotes(text, |part| {
             part.strip_suffix(' ').filter(is_padded).unwrap_or(part).to_owned()
-        }) + "\n";
-        let mut rest = text.as_bytes();
-        let mut output = vec![0; text.len()];
-        let mut cells = Vec::new();
-        while !rest.is_empty() {
-            let (result, read, written) = parser.read_field(rest, &mut output);
-            let ReadFieldResult::Field { .. } = result else { return None };
-            cells.push(trim(&String::from_utf8_lossy(&output[..written])).to_owned());
-            rest = &rest[read..];
+        });
+        // An empty cell follows, unless a quote that is not closed takes it in.
+        parser.get_mut().extend(format!("{text}{separator}\n").bytes());
+        let mut record = StringRecord::new();
+        let is_read = parser.read_record(&mut record).is_ok();
+        if !is_read || record.iter().next_back() != Some("") {
+            self.parser = None;
+            return None;
         }
-        Some(cells)
+        Some(record.iter().map(|cell| trim(cell).to_owned()).collect())
     }
 }
 

@@ -5,11 +5,11 @@
 
 use std::ops::RangeInclusive;
 
+use jiff::civil::{DateTime, date};
+use jiff::fmt::temporal::Pieces;
 use sluice_protocol::limits::is_time_ms;
 pub use sluice_protocol::limits::{TIME_RANGES_MS, TIME_UNIT_HINT};
 use sluice_text_file::trim;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::error::InputError;
 use crate::number::{is_digits, read_count};
@@ -94,8 +94,9 @@ pub fn read_date_time(text: &str) -> Result<u64, InputError> {
     let seconds = if clock.matches(':').count() == 1 { ":00" } else { "" };
     let local = format!("{date}T{hour_padding}{}{seconds}", clock.replace(',', "."));
     let parse = |zone: &str| {
-        OffsetDateTime::parse(&format!("{local}{zone}"), &Rfc3339)
-            .map_err(|_| InputError::unclear("this date, time of day or zone does not exist"))
+        since_1970_ms(&format!("{local}{zone}"))
+            .filter(|_| clock.contains(':'))
+            .ok_or_else(|| InputError::unclear("this date, time of day or zone does not exist"))
     };
     let Some(offset) = zone_offset(trim(zone)) else {
         if ["AM", "PM"].iter().any(|half| zone.to_uppercase().replace('.', "").contains(half)) {
@@ -110,10 +111,19 @@ pub fn read_date_time(text: &str) -> Result<u64, InputError> {
         let cause = format!("a time needs a time zone: {typed}Z for UTC, or {typed}+08:00");
         return Err(InputError::Unclear(cause));
     };
-    let ms = u64::try_from(parse(&offset)?.unix_timestamp_nanos().div_euclid(1_000_000));
+    let ms = u64::try_from(parse(&offset)?);
     check_time_ms(ms.map_err(|_| InputError::unclear("this time is before 1970"))?).map_err(|_| {
         InputError::unclear("a date in the 1970s comes from seconds that were read as milliseconds")
     })
+}
+
+/// Unlike a `Timestamp`, this reaches to the end of the year 9999.
+fn since_1970_ms(text: &str) -> Option<i128> {
+    let pieces = Pieces::parse(text).ok()?;
+    let local = DateTime::from_parts(pieces.date(), pieces.time()?);
+    let offset_ms = i128::from(pieces.to_numeric_offset()?.seconds()) * 1000;
+    let local_ms = local.duration_since(date(1970, 1, 1).into()).as_millis();
+    (offset_ms.abs() < 86_400_000).then_some(local_ms - offset_ms)
 }
 
 /// Returns a zone as RFC 3339 writes it. Names such as `CST` stand for several zones.

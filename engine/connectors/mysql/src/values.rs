@@ -5,7 +5,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use time::OffsetDateTime;
+use sluice_client::Utc;
 
 /// The end of the year 9999, which is the last `DATETIME`. It stands for each later time too.
 pub(crate) const TIME_MS_MAX: u64 = 253_402_300_799_999;
@@ -42,14 +42,8 @@ pub(crate) struct TimeMs(pub(crate) u64);
 
 impl Display for TimeMs {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let ms = self.0.min(TIME_MS_MAX);
-        let time = OffsetDateTime::from_unix_timestamp((ms / 1_000).cast_signed())
-            .expect("the year is at most 9999");
-        let (year, month, day) = time.to_calendar_date();
-        let (hour, minute, second) = time.to_hms();
-        let month = u8::from(month);
-        let ms = ms % 1_000;
-        write!(f, "'{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{ms:03}'")
+        let time = Utc(self.0.min(TIME_MS_MAX)).to_string();
+        write!(f, "'{}'", time.trim_end_matches('Z').replace('T', " "))
     }
 }
 

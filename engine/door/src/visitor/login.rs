@@ -2,9 +2,12 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ring::hmac;
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::{DecodingKey, EncodingKey, Header, Validation};
 use serde_json::{Value, json};
 use sluice_client::UserKey;
+
+use super::login_provider::use_ring;
 
 /// What the shop says about a visitor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,10 +24,10 @@ impl LoginClaims {
     /// The token for the doors of a sale.
     pub fn sign(&self, sale: &str, secret: &str) -> String {
         let claims = json!({ "sub": self.account, "aud": sale, "exp": self.expires_seconds, "tier": self.tier });
-        let parts = [json!({ "alg": "HS256", "typ": "JWT" }), claims];
-        let signed = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        let signature = hmac::sign(&key_of(secret), signed.as_bytes());
-        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
+        use_ring();
+        EncodingKey::from_secret(secret.as_bytes())
+            .and_then(|key| jsonwebtoken::encode(&Header::default(), &claims, &key))
+            .expect("the secret is not empty")
     }
 
     pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
@@ -43,28 +46,22 @@ impl LoginClaims {
         rest.is_some_and(|rest| rest.starts_with(b"\"")) && values.next().is_none()
     }
 
-    /// The algorithm in the token's header is ignored, so a token cannot choose a weaker one. An
-    /// error is for the developer of the shop. The result may have expired.
+    /// An error is for the developer of the shop. The result may have expired.
     pub(crate) fn verify(
         token: &[u8],
         audiences: &[&str],
         secret: &str,
         now_ms: u64,
     ) -> Result<Self, &'static str> {
-        const MALFORMED: &str = "it is no JSON Web Token";
-        let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| MALFORMED);
-        let token = std::str::from_utf8(token).map_err(|_| MALFORMED)?;
-        let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
-        hmac::verify(&key_of(secret), signed.as_bytes(), &decode(signature)?)
-            .map_err(|_| "it is not signed with HS256 and the door's login secret")?;
-        let (_, claims) = signed.split_once('.').ok_or(MALFORMED)?;
-        let claims: Value = serde_json::from_slice(&decode(claims)?).map_err(|_| MALFORMED)?;
-
-        let audience = &claims["aud"];
-        let named = audience.as_array().map_or(std::slice::from_ref(audience), Vec::as_slice);
-        if !named.iter().filter_map(Value::as_str).any(|name| audiences.contains(&name)) {
-            return Err("aud must be the name of the drop, or the door's --login-audience");
-        }
+        use_ring();
+        // The door goes by the clock of the cluster.
+        let mut rules = Validation { validate_exp: false, ..Validation::default() };
+        rules.set_audience(audiences);
+        rules.set_required_spec_claims(&["aud"]);
+        let claims: Value = DecodingKey::from_secret(secret.as_bytes())
+            .and_then(|key| jsonwebtoken::decode(token, &key, &rules))
+            .map_err(|error| cause_of(error.kind()))?
+            .claims;
         let expires_seconds = claims["exp"].as_f64().ok_or("exp is missing")? as u64;
         if claims["nbf"].as_f64().is_some_and(|start| start as u64 > now_ms / 1000) {
             return Err("it is not valid yet");
@@ -84,8 +81,16 @@ impl LoginClaims {
     }
 }
 
-fn key_of(secret: &str) -> hmac::Key {
-    hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes())
+fn cause_of(error: &ErrorKind) -> &'static str {
+    match error {
+        ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => {
+            "it is not signed with HS256 and the door's login secret"
+        }
+        ErrorKind::InvalidAudience | ErrorKind::MissingRequiredClaim(_) => {
+            "aud must be the name of the drop, or the door's --login-audience"
+        }
+        _ => "it is no JSON Web Token",
+    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //! - `badge`: the two sealed cookies, with the place and with the admission
 //! - `checked_badge`: a genuine badge, and its headers for the shop
 //! - `puzzle`: the proof of work, and the id that it buys
-//! - `login`: the token with which a shop vouches for an account
+//! - `login`: the token with which a shop vouches for an account; `login_provider`: its HMAC
 //! - `staff_pass`: lets staff in without a turn
 //! - `state`: where a visitor stands
 //! - `captcha`: asks a captcha service
@@ -16,6 +16,7 @@ mod checked_badge;
 pub(crate) mod cookies;
 mod keys;
 mod login;
+mod login_provider;
 mod puzzle;
 mod staff_pass;
 mod state;

@@ -1,7 +1,5 @@
 //! CSV and TSV, by RFC 4180. The header shows the separator.
-//!
-//! `csv-core` does not fit: it accepts a quote that is never closed, which hides the rows after it,
-//! and it skips empty lines, which count for the number of a row.
+//! The workspace's manifest says why the crate csv does not read them.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -9,54 +7,34 @@ use std::io::{self, Read};
 
 use sluice_input::{ENCODING_ADVICE, TextEncoding, TextReader, trim};
 
-use crate::layout::{HeaderSearch, TableLayout, find_header, limits_counts};
+use crate::code_page::code_page_of;
+use crate::layout::{HeaderSearch, TableLayout, find_header};
 use crate::reader::read_records;
 use crate::records::StockRecords;
 use crate::stock::{StockFileError, StockOptions};
 use crate::table::{COLUMNS_MAX, TableCell, TableGlance, TableRow, TableRows};
 use crate::totals::name_of;
-use crate::words::fold_name;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
-/// Words in Western languages have fewer letters beyond ASCII in a row. Other scripts have more.
-const FOREIGN_RUN_LEN: usize = 4;
-
-/// In Windows-1252, these bytes are no characters, or rare ones such as `†`. They are more likely
-/// letters of DOS or of the Mac.
-const UNLIKELY_BYTES: [u8; 12] = *b"\x81\x83\x86\x87\x88\x89\x8B\x8D\x8F\x90\x98\x9D";
-
-const UNKNOWN_ENCODING: &str = "is not UTF-8, and does not look like Windows-1252: save the file \
-    as CSV UTF-8, or name its encoding with --encoding, such as windows-1252 or gbk";
+const UNKNOWN_ENCODING: &str = "is not UTF-8, and its code page is unclear: save the file as CSV \
+    UTF-8, or name its encoding with --encoding, such as windows-1252 or gbk";
 
 pub(crate) fn read_text(
     bytes: Vec<u8>,
     options: &StockOptions,
 ) -> Result<StockRecords, StockFileError> {
     let text = DelimitedText::new(bytes, options.encoding)?;
-    let has_code_page = text.has_code_page;
-    let cause = match find_table(&text, options) {
+    match find_table(&text, options) {
         Ok((layout, mut rows)) => {
-            let start = &text.bytes[..text.bytes.len() - rows.rest.len()];
-            if let Some(encoding) = encoding_of_header(start, rows.separator) {
-                let options = StockOptions { encoding: Some(encoding), ..options.clone() };
-                return Ok(with_guess(read_text(text.bytes, &options)?, Some(encoding)));
-            }
-            let records = read_records(&mut rows, layout, options)?;
-            return Ok(with_guess(records, has_code_page.then_some(TextEncoding::WESTERN)));
+            Ok(with_guess(read_records(&mut rows, layout, options)?, text.code_page))
         }
-        Err(cause) if !has_code_page => return Err(cause.into()),
-        Err(cause) => cause,
-    };
-    // A header that is only found in one encoding shows this encoding.
-    for encoding in TextEncoding::EASTERN {
-        let bytes = encoding.decode(&text.bytes).into_bytes();
-        let text = DelimitedText { bytes, has_code_page: false, is_western: false };
-        if let Ok((layout, mut rows)) = find_table(&text, options) {
-            return Ok(with_guess(read_records(&mut rows, layout, options)?, Some(encoding)));
+        Err(cause) if text.is_unicode => Err(cause.into()),
+        Err(cause) => {
+            let advice = format!("If names are misspelt, {ENCODING_ADVICE}");
+            Err(format!("{cause}. The file is not UTF-8. {advice}").into())
         }
     }
-    Err(format!("{cause}. The file is not UTF-8. If names are misspelt, {ENCODING_ADVICE}").into())
 }
 
 /// The first rows with the separator of the header, or else with the one that gives most cells.
@@ -71,31 +49,28 @@ pub(crate) fn glance_at_text(bytes: Vec<u8>, options: &StockOptions) -> io::Resu
 /// A text whose lines end with line feeds.
 pub(crate) struct DelimitedText {
     bytes: Vec<u8>,
-    /// Whether it is not UTF-8.
-    has_code_page: bool,
-    is_western: bool,
+    is_unicode: bool,
+    /// The one from which it was converted, although no flag has named it.
+    code_page: Option<TextEncoding>,
 }
 
 impl DelimitedText {
     pub(crate) fn new(file: Vec<u8>, encoding: Option<TextEncoding>) -> io::Result<Self> {
-        let file = match encoding {
-            Some(encoding) => encoding.decode(&file).into_bytes(),
-            None => file,
-        };
         let mut bytes = Vec::with_capacity(file.len());
-        TextReader::new(&file[..])?.read_to_end(&mut bytes)?;
-        let has_code_page = str::from_utf8(&bytes).is_err();
-        let is_foreign = |run: &[u8]| run.len() >= FOREIGN_RUN_LEN && str::from_utf8(run).is_err();
-        let is_western = has_code_page && !bytes.split(u8::is_ascii).any(is_foreign);
-        Ok(Self { bytes, has_code_page, is_western })
+        let mut text = TextReader::with_encoding(io::Cursor::new(file), encoding.map(|it| it.0))?;
+        text.read_to_end(&mut bytes)?;
+        let is_unicode = str::from_utf8(&bytes).is_ok();
+        let code_page = if is_unicode { None } else { code_page_of(&bytes) };
+        if let Some(code_page) = code_page {
+            bytes = code_page.decode(&bytes).into_bytes();
+        }
+        Ok(Self { bytes, is_unicode, code_page })
     }
 
     /// Its rows with each of the separators.
     pub(crate) fn tables(&self) -> impl Iterator<Item = DelimitedRows<'_>> {
         let rest = &self.bytes[..];
-        let is_western = self.is_western;
-        let with =
-            move |separator| DelimitedRows { rest, separator, is_western, rows: 0, trims: true };
+        let with = move |separator| DelimitedRows { rest, separator, rows: 0, trims: true };
         SEPARATORS.into_iter().map(with)
     }
 }
@@ -112,16 +87,6 @@ fn find_table<'a>(
     headers.min_by_key(|(_, rows)| rows.rows).ok_or_else(|| search.into_cause(options))
 }
 
-/// A header such as `sku,qty,锁定` is found in each encoding, but only one shows all its meaning.
-fn encoding_of_header(bytes: &[u8], separator: u8) -> Option<TextEncoding> {
-    str::from_utf8(bytes).err()?;
-    TextEncoding::EASTERN.into_iter().find(|encoding| {
-        let text = encoding.decode(bytes);
-        let mut names = text.split([char::from(separator), '\n']).map(fold_name);
-        names.any(|name| !name.is_ascii() && limits_counts(&name))
-    })
-}
-
 /// A file does not say which code page it has, so a person should look at one product.
 fn with_guess(mut records: StockRecords, encoding: Option<TextEncoding>) -> StockRecords {
     let Some(encoding) = encoding else { return records };
@@ -135,12 +100,11 @@ fn with_guess(mut records: StockRecords, encoding: Option<TextEncoding>) -> Stoc
     records
 }
 
+#[derive(Clone)]
 pub(crate) struct DelimitedRows<'a> {
     /// Its lines end with line feeds.
     rest: &'a [u8],
     separator: u8,
-    /// Whether a cell that is not UTF-8 may be Windows-1252.
-    is_western: bool,
     rows: u32,
     trims: bool,
 }
@@ -170,6 +134,14 @@ impl<'a> TableRows<'a> for DelimitedRows<'a> {
             }
         }
         Ok(None)
+    }
+
+    fn has_more_rows_than(&self, max: usize) -> bool {
+        let mut lines = self.rest.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+        // A cell in quotes can have several lines.
+        let mut rest = self.clone();
+        lines.nth(max).is_some()
+            && std::iter::from_fn(|| rest.next_row().ok().flatten()).nth(max).is_some()
     }
 
     fn separator(&self) -> Option<u8> {
@@ -215,17 +187,11 @@ impl<'a> DelimitedRows<'a> {
         {
             return TableCell { text: self.trimmed(text).into(), fault: None, format: None };
         }
-        let is_western = self.is_western && !bytes.iter().any(|it| UNLIKELY_BYTES.contains(it));
-        let text = match str::from_utf8(bytes) {
-            Ok(text) => Some(text.to_owned()),
-            Err(_) if is_western => Some(TextEncoding::WESTERN.decode(bytes)),
-            Err(_) => None,
-        };
-        match text {
-            Some(text) => {
-                TableCell { text: self.trimmed(&text).to_owned().into(), fault: None, format: None }
+        match str::from_utf8(bytes) {
+            Ok(text) => {
+                TableCell { text: self.trimmed(text).to_owned().into(), fault: None, format: None }
             }
-            None => TableCell {
+            Err(_) => TableCell {
                 text: String::from_utf8_lossy(bytes).into_owned().into(),
                 fault: Some(UNKNOWN_ENCODING),
                 format: None,

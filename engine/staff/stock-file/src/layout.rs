@@ -151,6 +151,12 @@ pub(crate) fn limits_counts(name: &str) -> bool {
     is_withheld(name) || is_for_sale(name) || is_among(name, OTHER_LOCATION_NAMES)
 }
 
+/// Whether a folded name is that of a column which decides the stock.
+pub(crate) fn is_known_column(name: &str) -> bool {
+    let mut lists = KEY_NAMES.iter().chain(&[COUNT_NAMES, EASTERN_COUNT_NAMES]);
+    limits_counts(name) || lists.any(|list| is_among(name, list))
+}
+
 /// `None` if the row lacks a column for products or for counts.
 fn read_layout(
     names: &HeaderNames<'_>,

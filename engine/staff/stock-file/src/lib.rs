@@ -4,6 +4,7 @@
 //!
 //! - `stock`: what a file says, and the limits
 //! - `table`: rows and cells, which `delimited` reads from text and `workbook` from xlsx
+//! - `code_page`: the encoding of a text that is not Unicode
 //! - `archive`: the parts of an xlsx, within the limit for its unpacked size
 //! - `xml`: the elements and texts of such a part
 //! - `number_format`: how a sheet shows a product; `older`: the product of its bare value
@@ -28,6 +29,7 @@
 #![forbid(unsafe_code)]
 
 mod archive;
+mod code_page;
 mod columns;
 mod delimited;
 mod family;

@@ -67,11 +67,15 @@ pub(crate) fn read_records(
         rivals,
     };
     let rows_max = options.rows_max.unwrap_or(FILE_ROWS_MAX);
+    let too_many = || format!("it has more than {rows_max} rows: divide it");
+    if rows.has_more_rows_than(rows_max / reader.records.layout.counts.len().max(1)) {
+        return Err(too_many());
+    }
     let mut counts = 0;
     while let Some(row) = rows.next_row()? {
         counts += reader.records.layout.counts.len();
         if counts > rows_max {
-            return Err(format!("it has more than {rows_max} rows: divide it"));
+            return Err(too_many());
         }
         reader.read_row(&row)?;
     }

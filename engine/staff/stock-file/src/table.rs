@@ -82,6 +82,9 @@ pub(crate) trait TableRows<'a> {
     /// Returns the next row that has a value. After an error, the rest cannot be read.
     fn next_row(&mut self) -> Result<Option<TableRow<'a>>, String>;
 
+    /// Whether it is certain, without storing any, that more rows follow.
+    fn has_more_rows_than(&self, max: usize) -> bool;
+
     /// The character between the cells of a text.
     fn separator(&self) -> Option<u8> {
         None

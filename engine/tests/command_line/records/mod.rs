@@ -1,5 +1,6 @@
 //! A shop without an order table loses its cluster, and catches up from what it has.
 
+mod books;
 mod drops;
 mod failover;
 mod follow;

@@ -4,7 +4,7 @@
 //! a row.
 
 use std::collections::HashSet;
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read};
 use std::path::Path;
 
 use serde_json::{Value as Json, json};
@@ -13,6 +13,7 @@ use sluice_input::{
     ListReader, ListRow, TextEncoding, cell_text, find_rounded_ids, is_sum, quote, read_count,
     read_flag,
 };
+use sluice_stock_file::{FILE_BYTES_MAX, FILE_ROWS_MAX};
 
 use super::columns::{BanCells, BanColumns};
 use super::user::{ListedUser, MARK_ADVICE, check_no_quoted_blanks, is_padded, read_user};
@@ -86,8 +87,9 @@ pub(super) fn read_bans(
     list_use: BanListUse,
 ) -> Result<BanList, CommandError> {
     let mut errors = LineErrors::default();
-    let list =
-        read_encoded_input(path, encoding, |input| parse_lines(input, list_use, &mut errors))?;
+    let list = read_encoded_input(path, encoding, |input| {
+        parse_lines(&mut &read_within_limits(input)?[..], list_use, &mut errors)
+    })?;
     let name = input_name(path);
     let bans = &list.bans;
     if errors.count > 0 {
@@ -150,6 +152,19 @@ impl LineErrors {
         let lines = self.first.iter().map(|(line, text)| json!({ "line": line, "message": text }));
         usage_error(text).field("wrong_lines", self.count).field("lines", lines.collect::<Json>())
     }
+}
+
+/// A list has the limits of a stock file, which are checked before any line is parsed.
+fn read_within_limits(input: &mut dyn BufRead) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    let has_too_many_lines = bytes.split(|byte| *byte == b'\n').nth(FILE_ROWS_MAX + 1).is_some();
+    if bytes.len() as u64 > FILE_BYTES_MAX || has_too_many_lines {
+        let mib = FILE_BYTES_MAX >> 20;
+        let cause = format!("it has more than {FILE_ROWS_MAX} lines or {mib} MiB: divide it");
+        return Err(io::Error::other(cause));
+    }
+    Ok(bytes)
 }
 
 fn parse_lines(

@@ -9,6 +9,7 @@ use sluice_storage::rescue::backup_file::{BackupReader, BackupRecord};
 
 use super::restore::{RescueError, random};
 
+pub use sluice_core::ledger::image::{Books, MovementKind};
 pub use sluice_core::ledger::{ClaimStanding, Ledger, PaymentAnswer, PaymentClaim};
 
 /// Returns the cluster too. The ledger has no secrets.

@@ -8,7 +8,7 @@ use sluice_protocol::UserKey;
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::payment::Reference;
 
-use super::ProviderColumns;
+use super::states::StateColumns;
 use crate::table::TableRow;
 use crate::value::{is_changed_number, read_key};
 
@@ -20,7 +20,7 @@ pub(super) struct WrittenNames<'a> {
 
 impl<'a> WrittenNames<'a> {
     /// Trims the row. If its reference has blanks, they are padding in the names too.
-    pub(super) fn take(row: &mut TableRow<'a>, columns: &ProviderColumns) -> Self {
+    pub(super) fn take(row: &mut TableRow<'a>, columns: &StateColumns) -> Self {
         let has_blanks = |text: &str| match text.as_bytes() {
             [first, .., last] if first.is_ascii_graphic() && last.is_ascii_graphic() => false,
             _ => trim(text).len() < text.len(),

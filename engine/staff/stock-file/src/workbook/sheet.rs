@@ -9,6 +9,7 @@ use std::rc::Rc;
 use sluice_input::trim;
 
 use crate::archive::damaged;
+use crate::layout::HEADER_ROWS_MAX;
 use crate::number_format::CellFormat;
 use crate::table::{COLUMNS_MAX, TableCell, TableRow, TableRows};
 use crate::xml::{XmlCursor, XmlElement};
@@ -19,6 +20,8 @@ const EXACT_END: f64 = 1e15;
 /// A longer text is no product and no count. Each cell may refer to the same text, so its length
 /// must not determine the work for a cell.
 const TEXT_LEN_MAX: usize = 4096;
+
+const SPREADSHEET_ROWS_MAX: usize = 1 << 20;
 
 /// Excel allows 255 characters in the code of a format.
 const CODE_CHARS_MAX: usize = 255;
@@ -97,6 +100,7 @@ impl SharedValues {
 }
 
 pub(super) struct SheetRows<'a> {
+    xml: &'a str,
     cursor: XmlCursor<'a>,
     shared: &'a SharedValues,
     last_row: u32,
@@ -129,6 +133,11 @@ impl<'a> TableRows<'a> for SheetRows<'a> {
         Ok(None)
     }
 
+    /// A spreadsheet also saves empty rows that have a format, but only up to its own limit.
+    fn has_more_rows_than(&self, max: usize) -> bool {
+        self.xml.matches("</row>").nth(max.max(SPREADSHEET_ROWS_MAX) + HEADER_ROWS_MAX).is_some()
+    }
+
     fn is_hidden(&self, column: usize) -> bool {
         self.hidden_columns.iter().any(|columns| columns.contains(&(column + 1)))
     }
@@ -137,7 +146,7 @@ impl<'a> TableRows<'a> for SheetRows<'a> {
 impl<'a> SheetRows<'a> {
     pub(super) fn new(xml: &'a str, shared: &'a SharedValues) -> Self {
         let cursor = XmlCursor::new(xml);
-        Self { cursor, shared, last_row: 0, hidden_columns: Vec::new(), has_array: false }
+        Self { xml, cursor, shared, last_row: 0, hidden_columns: Vec::new(), has_array: false }
     }
 
     fn read_cells(&mut self, row: &XmlElement<'_>) -> Result<Vec<(usize, TableCell<'a>)>, String> {

@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use sluice_stock_file::{
-    FILE_BYTES_MAX, StockFileError, StockOptions, open_stock_file, push_stock_row,
+    FILE_BYTES_MAX, StockFileError, StockOptions, open_stock_file, push_stock_row, read_stock_file,
 };
 
 use crate::{assert_refused, assert_unclear, file_notes, read, sample, try_read};
@@ -199,4 +199,22 @@ fn a_column_that_looks_like_a_term_is_named_as_ignored() {
         file_notes("sku,stock,Höchstmenge\nA,1,2", ""),
         "These columns are ignored: \"Höchstmenge\"."
     );
+}
+
+#[test]
+fn the_limit_of_rows_counts_neither_blank_lines_nor_those_within_a_cell() {
+    let mut options = StockOptions::default();
+    options.rows_max = Some(2);
+    let read = |text: &str| read_stock_file(&mut text.as_bytes(), &options);
+    let two = "sku,stock,note\nA,1,\"x\ny\nz\"\n\n\nB,2,\n";
+    assert_eq!(read(two).unwrap().products.len(), 2);
+    let refusal = format!("{:?}", read(&format!("{two}C,3,\n")).unwrap_err());
+    assert!(refusal.contains("more than 2 rows"), "{refusal}");
+}
+
+#[test]
+fn a_code_page_is_found_without_a_flag() {
+    let russian = b"sku,stock\n\xF1\xF2\xEE\xEB \xE4\xF3\xE1\xEE\xE2\xFB\xE9,2";
+    assert_eq!(read(russian, ""), "стол дубовый=2");
+    assert_eq!(read(b"sku,stock\nSchuh Gr\xF6\xDFe 42,2", ""), "Schuh Größe 42=2");
 }
