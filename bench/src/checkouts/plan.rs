@@ -3,19 +3,21 @@
 use clap::ValueEnum;
 
 use self::CheckoutJob::{Buy, Rush, SoldOut};
-use self::CheckoutRuntime::{Asyncio, Java, Node, Python};
+use self::CheckoutRuntime::{Asyncio, Go, Java, Node, Python};
 
-pub(super) const ROWS: [CheckoutPlan; 13] = [
+pub(super) const ROWS: [CheckoutPlan; 15] = [
     row(Rush, Node, 500, Some(2.0)),
     row(Buy, Node, 500, Some(4.0)),
     row(Buy, Node, 50, Some(3.0)),
     row(Buy, Java, 500, Some(4.0)),
+    row(Buy, Go, 500, Some(3.0)),
     row(Buy, Asyncio, 500, Some(2.0)),
     row(Buy, Python, 16, None),
     row(Buy, Node, 1, None),
     row(SoldOut, Node, 500, Some(2.5)),
     row(SoldOut, Node, 50, Some(1.5)),
     row(SoldOut, Java, 500, Some(2.0)),
+    row(SoldOut, Go, 500, Some(2.0)),
     row(SoldOut, Asyncio, 500, Some(1.5)),
     row(SoldOut, Python, 16, None),
     row(SoldOut, Node, 1, None),
@@ -44,6 +46,7 @@ pub(super) enum CheckoutPeer {
 enum CheckoutRuntime {
     Node,
     Java,
+    Go,
     /// Python with tasks in one process.
     Asyncio,
     /// A process for each caller.
@@ -108,7 +111,7 @@ impl CheckoutPlan {
         match self.runtime {
             Node => &[CheckoutPeer::Durable, CheckoutPeer::Tuned, CheckoutPeer::Usual],
             Java => &[CheckoutPeer::Durable, CheckoutPeer::Usual],
-            Asyncio => &[CheckoutPeer::Durable],
+            Go | Asyncio => &[CheckoutPeer::Durable],
             Python => &[CheckoutPeer::Usual],
         }
     }
@@ -125,6 +128,7 @@ impl CheckoutPlan {
     pub(super) fn forms(self) -> &'static [&'static str] {
         match self.runtime {
             Node | Asyncio => &["tasks"],
+            Go => &["goroutines"],
             Java => &["threads", "futures"],
             Python => &["processes"],
         }
@@ -139,6 +143,7 @@ impl CheckoutPlan {
         match self.runtime {
             Node => "Node",
             Java => "Java",
+            Go => "Go",
             Asyncio => "asyncio",
             Python => "Python",
         }

@@ -2,8 +2,8 @@
 //!
 //! A program gets its own number, and then `sluice URLS`, or `valkey URL` and the digests of the
 //! scripts. For each line `FORM CALLERS SECONDS` of its input, it buys for this long. Those for
-//! Node, Java and asyncio take `durable URL`. That for Node also takes `tuned URL`, and the line
-//! `rush CALLERS BUYERS`.
+//! Node, Java, Go and asyncio take `durable URL`. That for Node also takes `tuned URL`, and the
+//! line `rush CALLERS BUYERS`.
 //!
 //! It prints the number of its buyers, how many have bought a unit, how many have given theirs up,
 //! the seconds, and the p50 and the p99 of a call in milliseconds. It ends with an error if a call

@@ -15,13 +15,13 @@ mod thorough {
         let command = "checkouts --rounds 3 --seconds 0.05 --warm-up 0.1 --buyers 50000 --valkey";
         let report = report_alone(&command.split(' ').chain([&*valkey]).collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 13);
+        assert_eq!(rows.len(), 15);
         let folder = tempfile::tempdir().unwrap();
         let [saved, chart] =
             ["saved", "chart"].map(|name| folder.path().join(name).display().to_string());
         std::fs::write(&saved, report.to_string()).unwrap();
 
-        for (peer, count) in [("usual", 11), ("tuned", 7), ("durable", 11)] {
+        for (peer, count) in [("usual", 11), ("tuned", 7), ("durable", 13)] {
             report_alone(&["checkouts", "--saved", &saved, "--svg", &chart, "--against", peer]);
             let chart = std::fs::read_to_string(&chart).unwrap();
             let comparisons: Vec<_> = rows.iter().filter_map(|row| row.get(peer)).collect();

@@ -14,7 +14,8 @@ its `calls` in their order and without waiting, and replies with their `replies`
 Java gives each a thread instead of a future.
 
 A call such as `shop_hold` is that of a `Shop`. The `status` of its reply is the kind of its result.
-`together` takes such calls too.
+`together` takes such calls too. Go has only a `Shop`, so its driver sends the few other calls that
+prepare or check one.
 """
 
 import asyncio
@@ -33,7 +34,8 @@ class Driver:
         self.name, self.command, self.environment = name, command, environment or {}
         self.is_native = name == "rust"
         self.release = next((it for it in RELEASES if name.endswith(it)), None)
-        self.uses_threads = name.removesuffix(f"-{self.release}") == "python"
+        self.uses_threads = name.removesuffix(f"-{self.release}") in ("python", "go")
+        self.has_staff_calls = name != "go"
         self.events = defaultdict(list)
         self._numbers, self._waiting = itertools.count(1), {}
 

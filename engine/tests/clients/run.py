@@ -84,15 +84,22 @@ async def passes(case: tuple, nodes: dict, crash: Crash, slots: asyncio.Semaphor
     return not failure
 
 
+def documented_example(language: str, name: str) -> Path:
+    examples, page = ROOT / "client" / language / "examples", ROOT / "docs/start/packages.md"
+    [source] = [*examples.glob(f"{name}.*", case_sensitive=False), *examples.glob(f"{name}/main.go")]
+    # Of a program in Go, the page shows the first function.
+    shown = re.sub(r"(?s)^package main.*?\n(func .*?\n}\n).*", r"\1", source.read_text())
+    assert shown in page.read_text(), f"{page} does not show {source}"
+    assert name != "checkout" or len(shown.splitlines()) <= 17, f"{source} is too long"
+    return source
+
+
 async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
     """Each documented checkout buys the last unit, takes no second payment, and is then refused."""
     await node.ask("PUT", "products/SNK-AIR-42", stock=0)
     for sold, checkout in enumerate(checkouts, 1):
         language, program = checkout.split("=", 1)
-        [source] = (ROOT / "client" / language / "examples").glob("[cC]heckout.*")
-        assert len(source.read_text().splitlines()) <= 15, f"{source} is too long"
-        page = ROOT / "docs/start/packages.md"
-        assert source.read_text() in page.read_text(), f"{page} does not show {source}"
+        source = documented_example(language, "checkout")
         await node.command("product", "restock", "SNK-AIR-42", "1", "--id", str(uuid4()))
         runs = [
             (1, f"sold {language}-1#1"),
@@ -110,8 +117,7 @@ async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
 async def check_consumer(node: servers.Node, checkout: str) -> None:
     """The documented consumer, beside the checkout, acknowledges and leaves at SIGTERM."""
     language, program = checkout.split("=", 1)
-    [source] = (ROOT / "client" / language / "examples").glob("[cC]onsumer.*")
-    assert source.read_text() in (ROOT / "docs/start/packages.md").read_text(), source
+    documented_example(language, "consumer")
     await node.ask("PUT", f"products/{language}", stock=1)
     await node.buy(language)
     worker = await servers.start([Path(program).with_name("consumer")], {"SLUICE_NODES": node.http})
@@ -149,6 +155,7 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
         for driver in drivers
         if re.search(options.only, f"{scenario.__module__}.{name}")
         if not (scenario.http_only and driver.is_native)
+        if driver.has_staff_calls or not scenario.staff
         if driver.has_calls_of(scenario.since)
     ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
     assert cases, "no scenario is selected"

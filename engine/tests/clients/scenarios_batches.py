@@ -160,7 +160,7 @@ async def calls_for_one_cart_keep_their_order(stage: Stage) -> None:
     await stage.stock(held=5)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def calls_for_one_id_keep_their_order(stage: Stage) -> None:
     async def wait(passage: Passage) -> bytes:
         await may_pass.wait()
@@ -235,7 +235,7 @@ async def a_deadline_ends_only_its_own_call(stage: Stage) -> None:
     await stage.stock(held=3)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def a_gateway_may_refuse_the_route_of_batches(stage: Stage) -> None:
     async def refuse(_: Passage) -> bytes:
         return wire.response(403, "<html>Forbidden</html>")

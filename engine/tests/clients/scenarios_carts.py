@@ -46,7 +46,7 @@ async def tabs_share_one_hold_also_after_it_has_expired(stage: Stage) -> None:
     await stage.stock(held=4)
 
 
-@scenario(http_only=True, since="0cc466a9")
+@scenario(http_only=True, since="0cc466a9", staff=True)
 async def a_stock_and_a_return_are_safe_to_repeat(stage: Stage) -> None:
     shops, product = [await stage.client() for _ in range(3)], {"product": stage.name}
     order = (await shops[0].buy(quantity=4))["order"]
@@ -70,7 +70,7 @@ async def a_size_that_is_gone_does_not_spoil_the_cart(stage: Stage) -> None:
     await stage.stock(held=1)
 
 
-@scenario(http_only=True, since="0cc466a9")
+@scenario(http_only=True, since="0cc466a9", staff=True)
 async def a_refused_return_is_refused_again(stage: Stage) -> None:
     shop = await stage.client()
     order = (await shop.buy())["order"]
@@ -79,7 +79,7 @@ async def a_refused_return_is_refused_again(stage: Stage) -> None:
     await stage.stock(sold=1)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def a_return_is_found_after_its_blocked_ids_are_forgotten(stage: Stage) -> None:
     shop = await stage.client()
     order = (await shop.buy(quantity=4))["order"]

@@ -84,7 +84,7 @@ async def a_lost_change_payment_and_return_stay_unknown(stage: Stage) -> None:
     assert (await shop.shop_take_back("taken_back", **parcel))["repeated"]
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def unknown_outcome_names_its_id(stage: Stage) -> None:
     shop, delivery = await stage.client(), {"product": stage.name, "quantity": 5}
     order = {"order": (await shop.buy(quantity=3))["order"], "items": stage.items(1)}

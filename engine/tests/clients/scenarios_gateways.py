@@ -23,8 +23,11 @@ async def sell(shop: Client, text: str) -> None:
     await shop.put_product("done", product=text, stock=5)
     # With its own timeout, a hold that is alone has its cart in the path.
     await shop.buy(product=text, user=text, cart=text, timeout_ms=PATIENT_MS)
-    [order] = (await shop.list_user_reservations("", user=text, product=text))["entries"]
-    assert (order["id"], order["product"]) == (f"{text}#1", text), order
+    cart = await shop.shop_show("paid_cart", cart=text)
+    assert (cart["order"], cart["items"][0]["product"]) == (f"{text}#1", text), cart
+    if shop.driver.has_staff_calls:
+        [order] = (await shop.list_user_reservations("", user=text, product=text))["entries"]
+        assert order["id"] == cart["order"], order
 
 
 @scenario(http_only=True)
@@ -96,7 +99,7 @@ async def each_request_has_the_headers(stage: Stage) -> None:
     for settings in ({}, {"headers": headers}):
         await (await stage.client(**settings)).hold("held")
     plain, extended = (it.decode("latin1").lower() for it in stage.proxy.messages)
-    [agent] = re.findall(r"\nuser-agent: (sluice-(?:python|node|java)/\d\S+)\r", plain)
+    [agent] = re.findall(r"\nuser-agent: (sluice-(?:python|node|java|go)/\d\S+)\r", plain)
     found = sorted(re.findall(r"\n((?:accept|host|user-agent|x-api-key): .*)\r", extended))
     assert found == ["accept: */*", "host: localhost", f"user-agent: shop/7 {agent}", "x-api-key: a b"]
     for wrong in [

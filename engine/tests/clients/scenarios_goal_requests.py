@@ -60,7 +60,7 @@ async def a_cart_has_a_revision_and_terms(stage: Stage) -> None:
     await stage.stock(held=2)
 
 
-@scenario(http_only=True, since="0cc466a9")
+@scenario(http_only=True, since="0cc466a9", staff=True)
 async def each_stock_is_one_request(stage: Stage) -> None:
     shop = await stage.client()
     await shop.hold("held", quantity=2)
@@ -76,7 +76,7 @@ async def each_stock_is_one_request(stage: Stage) -> None:
     assert (await stage.stock(held=2))["stock"] == "9"
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def a_refused_stock_stays_refused_after_a_lost_answer(stage: Stage) -> None:
     """The packages of 0.1.3 ask to resolve such a call, and so end in `outcome_unknown`."""
     shop = await stage.client()
@@ -89,7 +89,7 @@ async def a_refused_stock_stays_refused_after_a_lost_answer(stage: Stage) -> Non
     assert (await stage.stock(held=2))["stock"] == "9"
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def a_return_keeps_its_id_after_calls_without_an_answer(stage: Stage) -> None:
     shop = await stage.client()
     order = (await shop.buy(quantity=4))["order"]
@@ -100,7 +100,7 @@ async def a_return_keeps_its_id_after_calls_without_an_answer(stage: Stage) -> N
     await stage.stock(sold=3)
 
 
-@scenario(http_only=True, nodes="own")
+@scenario(http_only=True, nodes="own", staff=True)
 async def a_refused_return_or_exchange_is_no_error_when_repeated(stage: Stage) -> None:
     shop = await stage.client()
     with requests(stage, 4):

@@ -146,7 +146,7 @@ async def use_drops(shop: Client, stage: Stage) -> None:
     assert await shop.show_drop(drop="never") == {}
 
 
-@scenario(http_only=True, nodes="own", since="0cc466a9")
+@scenario(http_only=True, nodes="own", since="0cc466a9", staff=True)
 async def each_route_has_a_call(stage: Stage) -> None:
     shop = await stage.client()
     for use in (use_products, use_orders, use_tickets, use_rooms, use_groups):
@@ -177,7 +177,7 @@ async def each_route_has_a_call(stage: Stage) -> None:
     assert unused <= WITHOUT_CALL, f"give these a call, and make it here: {unused - WITHOUT_CALL}"
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def a_nak_is_not_repeated(stage: Stage) -> None:
     stage.proxy.always("nak", delay)
     await (await stage.client()).nak("outcome_unknown", group="g", receipt="0" * 72, sequence=1)

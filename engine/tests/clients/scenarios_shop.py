@@ -42,6 +42,8 @@ async def several_items_change_and_return(stage: Stage) -> None:
     await stage.stock(held=2, product=laces)
     order = (await shop.buy(cart=stage.name, quantity=4))["order"]
     await stage.stock(product=laces)
+    if not stage.driver.has_staff_calls:
+        return
     back = await shop.return_units("done", order=order, items=stage.items(1), write_off=True, ok=True)
     assert uuid.UUID(back["id"]).version == 7
     await shop.return_units("not_sold", order=order, items=stage.items(4), ok=False)
@@ -163,17 +165,17 @@ async def buy_with_clock(stage: Stage, days: int) -> None:
     await stage.stock(sold=1)
 
 
-@scenario()
+@scenario(staff=True)
 async def clock_is_ahead(stage: Stage) -> None:
     await buy_with_clock(stage, 3)
 
 
-@scenario()
+@scenario(staff=True)
 async def clock_lags(stage: Stage) -> None:
     await buy_with_clock(stage, -3)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def old_id_of_the_caller_is_not_replaced(stage: Stage) -> None:
     shop = await stage.client()
     old = f"{int(time.time() - 86400) * 1000:012x}" + (await shop.new_id())["id"][12:]
@@ -204,7 +206,7 @@ async def a_url_may_end_with_the_version(stage: Stage) -> None:
     await (await stage.client(nodes=[f"{stage.proxy.urls[0]}/v1/"])).hold("held")
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, staff=True)
 async def an_empty_id_in_a_path_is_not_sent(stage: Stage) -> None:
     await (await stage.client()).cancel("other", id="")
     assert not stage.proxy.seen["cancel"]

@@ -17,8 +17,12 @@ PATIENT_MS = 60_000
 PATIENT = dict.fromkeys(["timeout_ms", "attempt_timeout_ms"], PATIENT_MS)
 
 
-def scenario(http_only: bool = False, nodes: str = "single", since: str | None = None) -> Callable:
+def scenario(
+    http_only: bool = False, nodes: str = "single", since: str | None = None, staff: bool = False
+) -> Callable:
     """`http_only` is for faults that the native protocol cannot have.
+
+    `staff` says that it tests the calls of a `Client`, which the package for Go lacks.
 
     The packages of the release `since` and of later ones also play it, so it uses only their calls.
     `nodes` is `single`, `secure` or `cluster` for those that scenarios share, or else `own` or
@@ -27,6 +31,7 @@ def scenario(http_only: bool = False, nodes: str = "single", since: str | None =
 
     def register(function: Callable) -> Callable:
         function.http_only, function.nodes, function.since = http_only, nodes, since
+        function.staff = staff
         SCENARIOS[function.__name__] = function
         return function
 

@@ -8,12 +8,13 @@ import sys
 import tempfile
 from pathlib import Path
 
+import go
 import java
 import model
 import node
 import python
 
-BACK_ENDS = [python.files, node.files, java.files]
+BACK_ENDS = [python.files, node.files, java.files, go.files]
 CLIENT = Path(__file__).resolve().parents[4] / "client"
 
 

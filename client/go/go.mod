@@ -1,0 +1,3 @@
+module sluice.example/sluice.git/client/go
+
+go 1.27
