@@ -79,6 +79,7 @@ def run(steps, page, options, folder):
         "HOST_SYSTEM": str(options.libraries.resolve() / "host-system/root"),
         "TZ": "UTC",
         "RUST_BACKTRACE": "0",
+        "packages": str(packages),
         "results": str(folder),
         "repository": str(ROOT),
         "libraries": str(options.libraries.resolve()),

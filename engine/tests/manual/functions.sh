@@ -144,3 +144,10 @@ boot() { with_hosts "boot(*'$*'.split())"; }
 
 # destroy HOST…: cuts their power, and takes their disks away.
 destroy() { with_hosts "[Host(name).destroy() for name in '$*'.split()]"; }
+
+# Makes the folder a module of Go that has Sluice's package.
+start_go_module() {
+    # shellcheck source=/dev/null
+    source "${packages:?}"/go/environment
+    go mod init shop && go get sluice.example/sluice.git/client/go@main
+}

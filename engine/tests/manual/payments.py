@@ -32,7 +32,8 @@ def send(url, body=None):
     """Returns the status and the text of the response, and follows no redirect."""
     host = urlsplit(url).netloc
     with contextlib.closing(HTTPConnection(host, timeout=60)) as connection:
-        connection.request("GET" if body is None else "POST", url.split(host, 1)[1], body)
+        headers = {"Content-Type": "application/x-www-form-urlencoded"}
+        connection.request("GET" if body is None else "POST", url.split(host, 1)[1], body, headers)
         response = connection.getresponse()
         return response.status, response.read().decode()
 
@@ -318,7 +319,7 @@ CASES = [
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", help="python3, node or java")
+    parser.add_argument("program", help="python3, node, java, or a script that runs Go")
     parser.add_argument("source", type=Path, help="the file of the shop")
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
