@@ -1,7 +1,7 @@
-//! Generates `docs/internals/frames.md` from the declarations, and checks that the file is current.
-//! With `SLUICE_RECORD=1`, it writes the file.
+//! Generates `docs/internals/frames.md` and `docs/reference/outcomes.md` from the declarations, and
+//! checks that the files are current. With `SLUICE_RECORD=1`, it writes them.
 //!
-//! So the committed page pins each number, offset, role and limit: none changes without a diff.
+//! So the committed pages pin each number, offset, role and limit: none changes without a diff.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{env, fs};
@@ -27,7 +27,6 @@ use zerocopy::FromBytes;
 
 use crate::page;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/internals/frames.md");
 const RECORD_COMMAND: &str =
     "SLUICE_RECORD=1 cargo test --workspace --test wire_format reference::";
 
@@ -36,22 +35,31 @@ type NumberedRow = (u64, &'static str, &'static str);
 
 #[test]
 fn the_page_of_frames_is_current() {
-    let page = format!(
-        "# Frames\n\nDo not edit: `{RECORD_COMMAND}` writes this page.\n\n\
-         These are the numbers and the bytes of the native protocol. [The protocol](protocol.md) \
-         has its rules.\n{}",
-        [requests(), retired_requests(), layouts(), numbers(), outcomes()].concat()
-    );
+    let text = "These are the numbers and the bytes of the native protocol. \
+        [The protocol](protocol.md) has its rules, and [Outcomes](../reference/outcomes.md) has \
+        the kinds of events and the other numbers that users see as words.\n";
+    let parts = [text.to_owned(), requests(), retired_requests(), layouts(), numbers()];
+    check_page("docs/internals/frames.md", "Frames", &parts.concat());
+}
+
+#[test]
+fn the_page_of_outcomes_is_current() {
+    check_page("docs/reference/outcomes.md", "Outcomes and kinds", &(outcomes() + &words()));
+}
+
+fn check_page(name: &str, title: &str, text: &str) {
+    let path = format!("{}/../{name}", env!("CARGO_MANIFEST_DIR"));
+    let page = format!("# {title}\n\nDo not edit: `{RECORD_COMMAND}` writes this page.\n\n");
+    let page = page + text.trim_start();
     if env::var_os("SLUICE_RECORD").is_some() {
-        fs::write(PAGE, &page).unwrap();
+        fs::write(&path, &page).expect("the page can be written");
     }
-    let file = fs::read_to_string(PAGE).unwrap_or_default();
+    let file = fs::read_to_string(path).unwrap_or_default();
     let [wanted, found] = [&page, &file].map(|text| text.lines().collect::<BTreeSet<_>>());
     let (new, gone) = (&wanted - &found, &found - &wanted);
     assert!(
         page == file,
-        "docs/internals/frames.md is out of date.\nnew: {new:#?}\ngone: {gone:#?}\n\
-         Run: {RECORD_COMMAND}"
+        "{name} is out of date.\nnew: {new:#?}\ngone: {gone:#?}\nRun: {RECORD_COMMAND}"
     );
 }
 
@@ -123,11 +131,12 @@ fn layouts() -> String {
     }
     let sections = found.into_iter().map(|layout| {
         let text = format!("{} bytes. {}", layout.size, plain(layout.help));
-        let rows = layout.fields.iter().map(field_row);
+        let used = layout.fields.iter().filter(|it| !matches!(it.form, WireForm::Reserved));
+        let rows = used.map(field_row);
         section(&format!("### {}", title(layout)), &text, "offset|size|field|meaning", rows)
     });
-    "\n## Layouts\n\nOffsets and sizes are in bytes, and there is no padding. The offsets of a \
-     layout count from its own start, also within another. The \
+    "\n## Layouts\n\nOffsets and sizes are in bytes. Bytes without a row are reserved. The \
+     offsets of a layout count from its own start, also within another. The \
      [conventions](protocol.md#conventions) say how numbers, times and names are written.\n"
         .to_owned()
         + &sections.collect::<String>()
@@ -163,17 +172,16 @@ fn link(form: WireForm) -> String {
 }
 
 fn field_row(field: &WireField) -> String {
-    let (mut name, mut meaning) = (field.name, vec![plain(field.help)]);
+    let mut meaning = vec![plain(field.help)];
     match field.form {
-        WireForm::Reserved => name = "reserved",
         WireForm::Flags(flags) => meaning.extend(
             flags.iter().map(|flag| format!("Bit {}: {}", flag.mask.ilog2(), plain(flag.help))),
         ),
         WireForm::Fields(_) | WireForm::Unchecked(_) => meaning.insert(0, link(field.form)),
-        WireForm::Value | WireForm::Name | WireForm::Secret => {}
+        WireForm::Value | WireForm::Name | WireForm::Secret | WireForm::Reserved => {}
     }
     meaning.retain(|part| !part.is_empty());
-    row(&[&field.offset.to_string(), &field.size.to_string(), name, &meaning.join("<br>")])
+    row(&[&field.offset.to_string(), &field.size.to_string(), field.name, &meaning.join("<br>")])
 }
 
 fn numbers() -> String {
@@ -207,18 +215,10 @@ fn numbers() -> String {
         ),
         list("## What binds", "The `BINDING_BITS` of `Insufficient`.", Binding::ROWS),
         list("## Steps of a waiting cart", "In the `detail` of `Joined`.", ListStep::ROWS),
-        list("## Ticket faults", "The `aux` of `BadTicket`.", TicketFault::ROWS),
         list("## Faults of a drop", "The `aux` of `WrongPhase` about a drop.", &of_drops),
         list("## Rate limits", "The `a` of `Limited`.", RateScope::ROWS),
-        list("## Phases of a line", "The `phase` in a [LineReply](#linereply).", LinePhase::ROWS),
         list("## Stages of a claim", "The `a` of `Queueing` after a claim.", WaitStage::ROWS),
         list("## Stages of a turn", "The `aux` of the answer to QueryTurn.", TurnStage::ROWS),
-        list("## Obstacles of a wish", "The `c` of `Queueing` after a claim.", WishObstacle::ROWS),
-        list(
-            "## Kinds of events",
-            "The `kind` of an [event](#eventrecord). An arrow shows how the units change.",
-            EventKind::ROWS,
-        ),
         section(
             "## Fault codes",
             "The `code` of a [fault](#fault).",
@@ -236,10 +236,28 @@ fn numbers() -> String {
     .concat()
 }
 
+/// The numbers that answers and events show as words.
+fn words() -> String {
+    let list = |heading: &str, text: &str, rows: &[NumberedRow]| {
+        let rows = rows.iter().map(|(number, name, help)| {
+            let word = name.chars().flat_map(|it| [it.is_uppercase().then_some('_'), Some(it)]);
+            let word = word.flatten().skip(1).collect::<String>().to_lowercase();
+            row(&[&format!("`{word}`"), &number.to_string(), &plain(help)])
+        });
+        section(heading, text, "word|number in a frame|meaning", rows)
+    };
+    [
+        list("## Kinds of events", "An arrow shows how the units change.", EventKind::ROWS),
+        list("## Ticket faults", "The `fault` of `bad_ticket`.", TicketFault::ROWS),
+        list("## Phases of a line", "The `phase` of a waiting room.", LinePhase::ROWS),
+        list("## Obstacles of a wish", "In the `stage` of `queueing`.", WishObstacle::ROWS),
+    ]
+    .concat()
+}
+
 fn outcomes() -> String {
     let text = "The Rust client turns an answer into one of these types. The other ports and the \
-        command line show it with one of these [statuses](../reference/routes.md#statuses), or \
-        `invalid`. A repeated request can get the status of its earlier refusal in place of \
+        command line show it with one of these [statuses](routes.md#statuses), or `invalid`. A repeated request can get the status of its earlier refusal in place of \
         `refused`.";
     let rows = [
         outcome_row::<outcome::CartOutcome>,
