@@ -127,7 +127,7 @@ pub enum SluiceCommand {
     Limits(cluster::limits::LimitsArgs),
     /// Show the exact stock as of one event, and compare nodes
     Digest(cluster::digest::DigestArgs),
-    /// Compare the table of orders with the server, and list the differences
+    /// Compare the table of orders or a provider's payments with the server
     Reconcile(Box<ReconcileArgs>),
     /// Let a cluster that was restored from a backup sell again
     Resume(ResumeArgs),

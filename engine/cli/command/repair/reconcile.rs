@@ -38,7 +38,7 @@ use crate::command::stock::payment_list::{PaymentList, fetch_ledger};
 
 /// Compare the table of orders or a provider's payments with the server, and list the differences.
 #[derive(Debug, Args)]
-#[command(after_help = EXIT_CODES)]
+#[command(after_help = EXIT_CODES, override_usage = USAGE)]
 #[command(group(
     clap::ArgGroup::new("work")
         .args(["postgres", "mysql", "catch_up", "payments"])
@@ -80,6 +80,11 @@ pub struct ReconcileArgs {
     #[command(flatten)]
     remote: ServerArgs,
 }
+
+const USAGE: &str = "\
+sluice reconcile [OPTIONS] <--postgres <URL>|--mysql <URL>>
+       sluice reconcile [OPTIONS] --payments <FILE>
+       sluice reconcile [OPTIONS] --catch-up";
 
 /// The end of `sluice reconcile --help`.
 const EXIT_CODES: &str = "\

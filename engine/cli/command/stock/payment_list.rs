@@ -60,6 +60,7 @@ impl Disagreement {
         };
         match row.state {
             _ if row.has_partial_refund => (!has_returns).then_some(Self::RefundWithoutReturn),
+            _ if row.has_failed => has_units.then_some(Self::SaleWithoutCharge),
             PaymentState::GivenBack => has_units.then_some(Self::StillSold),
             state if state.has_money() => has_returns.then_some(Self::ReturnWithoutRefund),
             _ if has_units => Some(Self::SaleWithoutCharge),

@@ -1,5 +1,6 @@
 //! On any day, `sluice reconcile --payments` compares a provider's export with the sales.
 
+use jiff::civil::Date;
 use jiff::{Timestamp, ToSpan};
 use serde_json::Value;
 
@@ -27,7 +28,7 @@ enum Told {
 }
 
 /// Each pair, with its finding or none.
-const CASES: [(Money, Told, &str); 11] = [
+const CASES: [(Money, Told, &str); 12] = [
     (Money::Kept, Told::Sold, ""),
     (Money::Refunded, Told::Returned, ""),
     (Money::Voided, Told::PaidTwice, ""),
@@ -35,6 +36,7 @@ const CASES: [(Money, Told, &str); 11] = [
     (Money::Refunded, Told::Nothing, ""),
     (Money::Kept, Told::Nothing, "charge_without_sale"),
     (Money::Absent, Told::Sold, "sale_without_charge"),
+    (Money::Voided, Told::Sold, "sale_without_charge"),
     (Money::Refunded, Told::Sold, "still_sold"),
     (Money::PartlyRefunded, Told::Sold, "refund_without_return"),
     (Money::Kept, Told::PaidTwice, "refund_due"),
@@ -223,4 +225,24 @@ fn an_export_that_lacks_a_column_is_refused_with_its_name() {
         let (exit, text) = shop.shell("sluice reconcile --payments export.csv");
         assert!(exit == 2 && text.contains(advice), "{column}: {text}");
     }
+}
+
+#[test]
+fn a_date_that_a_spreadsheet_has_shortened_hides_no_sale() {
+    let shop = start();
+    let first = pay(&shop, &STRIPE, 1, Money::Kept, Told::Sold);
+    pay(&shop, &STRIPE, 2, Money::Absent, Told::Sold);
+    let rows = first + &pay(&shop, &STRIPE, 3, Money::Kept, Told::Sold);
+    let with_dates = |write: &dyn Fn(Date) -> String| {
+        let rewrite = |row: &str| {
+            let date = &row.split(',').nth(1).unwrap()[..10];
+            row.replace(date, &write(date.parse().unwrap())) + "\n"
+        };
+        compare(&shop, &STRIPE, &rows.lines().map(rewrite).collect::<String>(), "").1
+    };
+    for form in ["%-m/%-d/%y", "%d/%m/%y", "%d.%m.%y", "%y-%m-%d", "%m/%d/%Y"] {
+        let output = with_dates(&|date| date.strftime(form).to_string());
+        assert_eq!(output["findings"][0]["payment"], (STRIPE.id)(2), "{form}: {output}");
+    }
+    assert_eq!(with_dates(&|date| (date + 2.days()).to_string())["error"], "no_period");
 }

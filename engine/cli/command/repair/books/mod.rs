@@ -22,6 +22,12 @@ use crate::command::stock::payment_list::{Disagreement, PaymentList, text_of};
 /// A shop settles an order that costs nothing with an id that begins so.
 const FREE_PREFIX: &[u8] = b"free:";
 
+/// A provider's clock is not further ahead of the ledger's.
+const CLOCK_SLACK_MS: u64 = 3_600_000;
+
+const SKIPPED_NOTE: &str = "rows without reference: these were skipped. Search the file for each \
+    payment that is `not_in_file`, because its row may only lack the reference.";
+
 const LATER_NOTE: &str = "after the period: these sales and returns are newer than the last row of \
     the file. If it is complete up to a later time, give that to --until.";
 
@@ -36,7 +42,7 @@ pub(super) struct PeriodArgs {
     #[arg(conflicts_with = "catch_up")]
     since: Option<TimeArg>,
     /// Time up to which it is complete, such as now [default: that of its last row]
-    #[arg(long, value_name = "TIME", value_parser = parse_time, requires = "payments")]
+    #[arg(long, value_name = "WHEN", value_parser = parse_time, requires = "payments")]
     #[arg(conflicts_with = "catch_up")]
     until: Option<TimeArg>,
 }
@@ -108,6 +114,11 @@ impl PeriodArgs {
         now_ms: u64,
     ) -> Result<ListPeriod, CommandError> {
         let mut period = list.period;
+        if period.until_ms > now_ms + CLOCK_SLACK_MS {
+            let message = "nothing was compared: the file has times in the future. Download it \
+                           again, and do not save it in a spreadsheet";
+            return Err(CommandError::new(Exit::Usage, "no_period", message));
+        }
         for row in &list.payments {
             if let Some((began, own)) = row.began.zip(own.find(text_of(row))) {
                 period.add(began.nearest_to(own.time_ms));
@@ -159,6 +170,7 @@ impl<'a> Comparison<'a> {
             let detail = match answer {
                 Some(PaymentAnswer::Refund(cause)) => cause.name(),
                 Some(PaymentAnswer::Failed) => "failed",
+                _ if row.has_failed => "voided_or_declined",
                 _ if row.state == PaymentState::Authorised => "authorised",
                 _ if row.state == PaymentState::Pending => "pending",
                 _ => "",
@@ -222,9 +234,11 @@ impl<'a> Comparison<'a> {
             let [name, advice] = words_of(same[0].0);
             output = output.note(format!("{name}: {advice}"));
         }
+        let lacks_rows = self.findings.iter().any(|(.., detail)| *detail == "not_in_file");
         let more = format!("To list all, add --limit {}.", self.findings.len());
         output
             .note_if(self.findings.len() > limit, more)
+            .note_if(self.list.other_rows > 0 && lacks_rows, SKIPPED_NOTE)
             .note_if(self.later > 0, LATER_NOTE)
             .note_if(self.too_old > 0, FORGOTTEN_NOTE)
     }
@@ -254,9 +268,9 @@ fn words_of(finding: Disagreement) -> [&'static str; 2] {
         ],
         Disagreement::SaleWithoutCharge => [
             "sale_without_charge",
-            "this order is sold, but the file has no money for it. Capture it if it is authorised. \
-             If the provider has no money for it at all, run `sluice payment return REFERENCE \
-             --failed-payment PAYMENT`.",
+            "this order is sold, but the file has no money for it. Wait if its capture is pending, \
+             and capture it if it is only authorised. If no money will come, run `sluice payment \
+             return REFERENCE --failed-payment PAYMENT`.",
         ],
         Disagreement::StillSold => [
             "still_sold",
@@ -265,8 +279,8 @@ fn words_of(finding: Disagreement) -> [&'static str; 2] {
         ],
         Disagreement::RefundWithoutReturn => [
             "refund_without_return",
-            "money has gone back, perhaps only a part, but no unit has. Unless it was a discount, \
-             take back its items with `sluice payment return`.",
+            "money has gone back, perhaps all of it, but no unit has. Unless it was a discount, \
+             run `sluice payment return REFERENCE PRODUCT=UNITS --id ID`, with a new id.",
         ],
         Disagreement::RefundDue => [
             "refund_due",

@@ -88,7 +88,7 @@ pub(super) fn read_reference(cell: &str) -> Result<Option<Reference>, String> {
     }
     match read_key(cell) {
         Ok((text, _)) if resembles_reference(&text) => {
-            text.parse().map(Some).map_err(|why| format!("{}: {why}", quote(&text)))
+            text.parse().map(Some).map_err(|why| format!("its reference is damaged: {why}"))
         }
         _ => Ok(None),
     }

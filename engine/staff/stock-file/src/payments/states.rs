@@ -26,6 +26,7 @@ pub(super) const STATE_NAMES: &str = "state status paymentstatus";
 const PAYMENT_NAMES: &[&str] = &["paymentintentid", "payment paymentid"];
 const TIME_NAMES: &str = "time created createdat createdutc createddateutc";
 
+const VOIDED: &str = "voided cancelled canceled";
 const PARTLY_REFUNDED: &str = "partiallyrefunded partialrefund";
 
 /// A failed payment can be tried again under its id.
@@ -146,6 +147,8 @@ impl StateColumns {
             reference,
             state,
             has_partial_refund: state.has_money() && self.has_refund(row)?,
+            has_failed: state == PaymentState::GivenBack
+                && is_among(&fold_name(row.text(self.state)), VOIDED),
             began: Some(time),
             time_ms: time.latest_ms(),
             cart,

@@ -164,12 +164,16 @@ fn join_steps(id: &str, rows: &[&StepRow]) -> Result<Option<ProviderPayment>, (u
     let is_start = |it: &&StepDetail| {
         matches!(it.step, Step::Begun | Step::Authorised | Step::Captured | Step::Undone)
     };
+    let has_moved_money = |it: &StepDetail| {
+        matches!(it.step, Step::Undone | Step::RefundSent | Step::Refunded | Step::Chargeback)
+    };
     Ok(Some(ProviderPayment {
         row: first,
         id: read_payment_id(id).map_err(|cause| (first, cause))?,
         reference,
         state,
         has_partial_refund,
+        has_failed: state == PaymentState::GivenBack && !steps.iter().any(has_moved_money),
         began: steps.iter().filter(is_start).map(|it| it.time).min(),
         time_ms: steps.iter().map(|it| it.time.latest_ms()).min().unwrap_or(0),
         cart: String::new(),

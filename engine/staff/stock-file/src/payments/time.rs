@@ -11,6 +11,9 @@ const HOUR_MS: u64 = 3_600_000;
 const ZONE_AHEAD_MS: u64 = 14 * HOUR_MS;
 const ZONE_BEHIND_MS: u64 = 12 * HOUR_MS;
 
+/// No payment with a reference is from before 2020.
+const SHORT_YEAR_MIN: u64 = 20;
+
 /// The usual names of zones. `CST` and `IST` are missing, because each stands for several.
 const ZONE_NAMES: [(&str, &str); 14] = [
     ("-08", "PST"),
@@ -109,7 +112,9 @@ fn read_written(text: &str, zone: &str) -> Option<WrittenTime> {
         _ if c >= 100 => &[[c, b, a], [c, a, b]],
         _ => &[[a, b, c], [c, b, a], [c, a, b]],
     };
-    let mut readings = Vec::from_iter(orders.iter().filter_map(|it| span_of(*it, clock, zone)));
+    // At most two orders are left, because no month is as high as such a year.
+    let likely = orders.iter().filter(|[year, ..]| *year >= SHORT_YEAR_MIN);
+    let mut readings = Vec::from_iter(likely.filter_map(|it| span_of(*it, clock, zone)));
     readings.sort_unstable();
     match readings[..] {
         [] => None,
