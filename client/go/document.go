@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// reply is how an attempt ends: with a failure, a document, or one of the two frequent results.
+// reply is how an attempt ends: with a failure, a document, or one of the frequent results.
 type reply struct {
 	failure *failure
 	doc     *document

@@ -5,6 +5,7 @@ package sluice
 import (
 	"encoding/binary"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -40,6 +41,23 @@ type frameCall struct {
 	leaveBy time.Time
 	flight  *flight
 	done    chan reply
+	timer   *time.Timer
+}
+
+// spareCalls saves most of what a call would allocate.
+var spareCalls = sync.Pool{New: func() any { return &frameCall{done: make(chan reply, 1), timer: time.NewTimer(time.Hour)} }}
+
+func newCall(kind byte, subject, party string) *frameCall {
+	c := spareCalls.Get().(*frameCall)
+	*c = frameCall{kind: kind, subject: subject, party: party, items: c.items[:0], options: c.options[:0], done: c.done, timer: c.timer}
+	return c
+}
+
+// recycle leaves an abandoned call to the lane, which may still have it.
+func (c *frameCall) recycle() {
+	if !c.isAbandoned {
+		spareCalls.Put(c)
+	}
 }
 
 // add leaves out an empty value.
@@ -112,7 +130,7 @@ func writeFrame(calls []*frameCall, size int) []byte {
 
 // readFrame returns nil unless the bytes are exactly one answer of Sluice for each call.
 func readFrame(frame []byte, calls []*frameCall) []reply {
-	reader := frameReader{rest: frame, documents: map[number]reply{}}
+	reader := frameReader{rest: frame, documents: map[number]reply{}, refusals: map[refusalKey]HoldResult{}}
 	replies := make([]reply, len(calls))
 	for nth, call := range calls {
 		if replies[nth] = reader.answer(call); reader.hasFailed {
@@ -129,7 +147,14 @@ type frameReader struct {
 	rest      []byte
 	shared    []string
 	documents map[number]reply
+	refusals  map[refusalKey]HoldResult
 	hasFailed bool
+}
+
+// refusalKey is the same for the many holds of a rush that can share one result.
+type refusalKey struct {
+	doc     *document
+	product string
 }
 
 func (r *frameReader) answer(call *frameCall) reply {
@@ -153,6 +178,13 @@ func (r *frameReader) answer(call *frameCall) reply {
 			found, isKnown = readDocument(inFrame, []byte(r.sharedText(kind-firstDocument)))
 			r.documents[kind] = found
 			r.hasFailed = r.hasFailed || !isKnown
+		}
+		if found.doc != nil && found.doc.word == "insufficient" && len(call.items) > 0 {
+			key := refusalKey{found.doc, call.items[0].Product}
+			if r.refusals[key] == nil {
+				r.refusals[key] = key.doc.refused(key.product)
+			}
+			return reply{result: r.refusals[key]}
 		}
 		return found
 	}

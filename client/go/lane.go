@@ -62,14 +62,6 @@ type flight struct {
 	cancel  context.CancelFunc
 }
 
-// waiter has what an attempt needs to wait, and what would cost most to make for each.
-type waiter struct {
-	done  chan reply
-	timer *time.Timer
-}
-
-var waiters = sync.Pool{New: func() any { return &waiter{make(chan reply, 1), time.NewTimer(time.Hour)} }}
-
 // admit lets a call begin. Call dismiss when it has ended.
 func (l *lane) admit(t *terms, call *frameCall) error {
 	if err := l.cluster.failFast(t); err != nil {
@@ -92,10 +84,10 @@ func (l *lane) dismiss() { l.calls.Add(-1) }
 
 // attempt sends a call once.
 func (l *lane) attempt(t *terms, call *frameCall) reply {
-	own := waiters.Get().(*waiter)
-	own.timer.Reset(time.Until(t.deadline))
+	call.timer.Reset(time.Until(t.deadline))
+	defer call.timer.Stop()
 	l.mutex.Lock()
-	call.done, call.flight = own.done, nil
+	call.flight = nil
 	if call.isRetry {
 		l.retries = append(l.retries, call)
 	} else {
@@ -104,13 +96,10 @@ func (l *lane) attempt(t *terms, call *frameCall) reply {
 	l.planFlight()
 	l.mutex.Unlock()
 	select {
-	case answer := <-own.done:
-		own.timer.Stop()
-		waiters.Put(own)
+	case answer := <-call.done:
 		return answer
-	case <-own.timer.C:
+	case <-call.timer.C:
 	case <-t.ctx.Done():
-		own.timer.Stop()
 	}
 	return l.abandon(call)
 }

@@ -104,7 +104,8 @@ type Paid struct{ Sentence }
 type Refused struct {
 	Sentence
 	// Reason is a status such as "insufficient", or "paused".
-	Reason     string
+	Reason string
+	// Items can be shared with other results, so do not change them.
 	Items      []RefusedItem
 	Opens      time.Time
 	RetryAfter time.Duration

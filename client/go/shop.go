@@ -106,8 +106,9 @@ func (s *Shop) Offer(ctx context.Context, product string) (OfferResult, error) {
 // cart serves one purchase. A refusal leaves an earlier hold as it was.
 func (s *Shop) Hold(ctx context.Context, cart, user string, items []Item, options *HoldOptions) (HoldResult, error) {
 	o := orDefault(options)
-	call := &frameCall{kind: kindHold, subject: cart, party: user, items: withUnits(items)}
-	if len(call.items) == 0 {
+	call := newCall(kindHold, cart, user)
+	defer call.recycle()
+	if call.items = appendUnits(call.items, items); len(call.items) == 0 {
 		return nil, errors.New("sluice: a hold needs items with units: call Release to empty a cart")
 	}
 	for _, product := range o.Deals {
@@ -132,7 +133,8 @@ func (s *Shop) Hold(ctx context.Context, cart, user string, items []Item, option
 // Release frees the units of a cart: [Released], [Paid] or [Refused]. A payment that has begun can
 // still buy them while they are free.
 func (s *Shop) Release(ctx context.Context, cart, user string, options *ReleaseOptions) (ReleaseResult, error) {
-	call := &frameCall{kind: kindHold, subject: cart, party: user}
+	call := newCall(kindHold, cart, user)
+	defer call.recycle()
 	call.add("revision", revisionText(orDefault(options).Revision))
 	answer, err := s.changeCart(ctx, call)
 	if err != nil {
@@ -144,7 +146,8 @@ func (s *Shop) Release(ctx context.Context, cart, user string, options *ReleaseO
 // Paying keeps the units while a payment is under way, for as long as their drop allows: [Kept],
 // [Paid] or [NotHeld].
 func (s *Shop) Paying(ctx context.Context, reference string, options *PayingOptions) (PayingResult, error) {
-	call := &frameCall{kind: kindPaying, subject: reference}
+	call := newCall(kindPaying, reference, "")
+	defer call.recycle()
 	call.addFlag("slow", orDefault(options).Slow)
 	answer, err := s.pay(ctx, call)
 	if err != nil {
@@ -157,7 +160,8 @@ func (s *Shop) Paying(ctx context.Context, reference string, options *PayingOpti
 // repeat gets the same decision. Take the reference from the provider's record of the payment, and
 // never from the browser.
 func (s *Shop) Settle(ctx context.Context, reference, payment string, options *SettleOptions) (SettleResult, error) {
-	call := &frameCall{kind: kindSettle, subject: reference, party: payment}
+	call := newCall(kindSettle, reference, payment)
+	defer call.recycle()
 	call.add("keys", orDefault(options).Keys...)
 	answer, err := s.pay(ctx, call)
 	if err != nil {
@@ -186,7 +190,7 @@ func (s *Shop) Show(ctx context.Context, cart string) (ShowResult, error) {
 func (s *Shop) TakeBack(ctx context.Context, reference string, options *TakeBackOptions) (TakeBackResult, error) {
 	o := orDefault(options)
 	body := returnBody{reference, nil, o.Payment, o.FailedPayment, o.WriteOff, o.KeepLimit}
-	for _, item := range withUnits(o.Items) {
+	for _, item := range appendUnits(nil, o.Items) {
 		body.Items = append(body.Items, returnItem{item.Product, item.Quantity})
 	}
 	// The server takes an empty list for the whole order.
@@ -257,9 +261,8 @@ func newRequest(method, pattern, name, text string) request {
 	return request{method: method, path: path}
 }
 
-// withUnits makes a copy, so the caller may change its items as soon as a call has ended.
-func withUnits(items []Item) []CartItem {
-	own := make([]CartItem, 0, len(items))
+// appendUnits makes a copy, so the caller may change its items as soon as a call has ended.
+func appendUnits(own []CartItem, items []Item) []CartItem {
 	for _, item := range items {
 		if item.Quantity != 0 {
 			own = append(own, CartItem{Product: item.Product, Quantity: item.Quantity})
