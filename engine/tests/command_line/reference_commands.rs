@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 use sluice_engine::command::SluiceCli;
 
 const INTRODUCTION: &str = "\
-`sluice COMMAND --help` explains each flag, with its default, and has examples and exit codes. \
+A command's `--help` explains each flag, with its default, and has examples and exit codes. \
 [The command line](command-line.md) has the rules for scripts.
 
 ## Shared flags

@@ -180,9 +180,10 @@ fn items_have_their_own_documentation() {
 fn texts_have_no_control_characters() {
     let mut complaints = Vec::new();
     for (path, text) in files(&["rs", "md", "toml", "py", "yml"]) {
-        for (at, line) in
-            text.lines().enumerate().filter(|(_, line)| line.contains(char::is_control))
-        {
+        // A page can show Go, which is indented with tabs.
+        let indent = |it: char| it == '\t' && path.ends_with(".md");
+        let lines = text.lines().map(|line| line.trim_start_matches(indent));
+        for (at, line) in lines.enumerate().filter(|(_, line)| line.contains(char::is_control)) {
             complaints.push(format!("{path}:{}: a control character in {line:?}", at + 1));
         }
     }
