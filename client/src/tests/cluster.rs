@@ -192,7 +192,7 @@ impl FakeNode {
             behavior: Arc::clone(&behavior),
             ledger,
             group,
-            withheld: Vec::new(),
+            withheld: HashMap::new(),
         };
         Self {
             server: FakeServerState::new(
@@ -279,7 +279,8 @@ struct NodeHandler {
     ledger: Arc<Mutex<FakeLedger>>,
     group: Arc<Mutex<FakeGroup>>,
     /// The replies that the node holds back while its behaviour is [`NodeBehavior::DelaysReplies`].
-    withheld: Vec<ServerAction>,
+    /// Each connection has its own, because another one can use the same correlation.
+    withheld: HashMap<usize, Vec<ServerAction>>,
 }
 
 impl NodeHandler {
@@ -302,15 +303,16 @@ impl NodeHandler {
             }
             _ => request.reply(&self.ledger.lock().unwrap().answer(request)),
         };
+        let withheld = self.withheld.entry(request.connection).or_default();
         match behavior {
             NodeBehavior::LosesReplies => ServerAction::Lose,
             NodeBehavior::DelaysReplies => {
-                self.withheld.push(action);
+                withheld.push(action);
                 ServerAction::Lose
             }
             _ => {
-                self.withheld.push(action);
-                ServerAction::Sequence(std::mem::take(&mut self.withheld))
+                withheld.push(action);
+                ServerAction::Sequence(std::mem::take(withheld))
             }
         }
     }

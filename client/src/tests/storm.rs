@@ -122,7 +122,8 @@ fn check_results(seed: u64, cluster: &FakeCluster, results: &CallResults) -> (us
     for (id, result) in results {
         match result {
             Ok(has_succeeded) => {
-                assert!(*has_succeeded && ledger.has_executed(*id), "seed {seed}");
+                assert!(*has_succeeded, "seed {seed}: {id} was refused");
+                assert!(ledger.has_executed(*id), "seed {seed}: {id} was not executed");
                 done += 1;
             }
             Err(Error::Unanswered) => {}
