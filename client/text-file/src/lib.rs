@@ -24,6 +24,8 @@ const CHUNK_LEN: u64 = 64 << 10;
 #[derive(Debug)]
 pub struct TextReader<R> {
     input: DecodeReaderBytes<Chain<Cursor<Vec<u8>>, R>, Vec<u8>>,
+    /// Whether the input is UTF-16, whose damage the decoder only marks.
+    is_utf16: bool,
     /// Whether the last chunk has ended with a carriage return.
     is_after_return: bool,
     converted: Cursor<Vec<u8>>,
@@ -57,13 +59,15 @@ impl<R: Read> TextReader<R> {
             [0, 1..=0xFF, ..] => Some(UTF_16BE),
             _ => None,
         };
-        let is_marked = Encoding::for_bom(&start).is_some();
+        let marked = Encoding::for_bom(&start).map(|(encoding, _)| encoding);
+        let encoding = encoding.or(unmarked).filter(|_| marked.is_none());
+        let is_utf16 = marked.or(encoding).is_some_and(|it| it == UTF_16LE || it == UTF_16BE);
         let input = DecodeReaderBytesBuilder::new()
-            .encoding(encoding.or(unmarked).filter(|_| !is_marked))
+            .encoding(encoding)
             .utf8_passthru(true)
             .strip_bom(true)
             .build(Cursor::new(start).chain(input));
-        Ok(Self { input, is_after_return: false, converted: Cursor::default() })
+        Ok(Self { input, is_utf16, is_after_return: false, converted: Cursor::default() })
     }
 }
 
@@ -74,6 +78,9 @@ impl<R: Read> BufRead for TextReader<R> {
             self.input.by_ref().take(CHUNK_LEN).read_to_end(&mut bytes)?;
             if bytes.is_empty() {
                 break;
+            }
+            if self.is_utf16 && has_damage(self.converted.get_ref(), &bytes) {
+                return Err(invalid("it starts in UTF-16, but a later part has another encoding"));
             }
             if self.is_after_return || bytes.contains(&b'\r') {
                 bytes.retain_mut(|byte| {
@@ -156,6 +163,12 @@ pub fn trim(text: &str) -> &str {
             || matches!(c, '\u{1a}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}')
             || matches!(c, '\u{2060}' | '\u{feff}')
     })
+}
+
+/// The mark of damage can begin in the chunk before.
+fn has_damage(before: &[u8], chunk: &[u8]) -> bool {
+    let bytes = [&before[before.len().saturating_sub(2)..], chunk].concat();
+    bytes.windows(3).any(|it| it == "\u{fffd}".as_bytes())
 }
 
 fn read_all(input: impl Read) -> io::Result<Vec<u8>> {

@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use sluice_protocol::payment::Reference;
 use sluice_protocol::ticket::{Ticket, TicketClaims};
 use sluice_testkit::until;
 
@@ -32,7 +33,12 @@ pub async fn replay_on(
     name: &str,
     edit: fn(&str) -> String,
 ) {
-    let steps = json_lines(&read(release, &format!("{name}.jsonl")));
+    let mut recording = read(release, &format!("{name}.jsonl"));
+    if recording.contains(r#""reference":"#) {
+        let client = nodes.client().await.with_deadline(Duration::from_secs(60));
+        recording = shorten_references(&recording, client.stream_bounds().await.unwrap().last);
+    }
+    let steps = json_lines(&recording);
     assert!(!steps.is_empty());
     for (step, line) in steps.iter().zip(1..) {
         if let Some(signal) = step["restart"].as_str() {
@@ -64,6 +70,21 @@ pub async fn replay_on(
         }
     }
     nodes.stop();
+}
+
+/// A hold that this build makes has a short reference. A stored one must keep its text.
+fn shorten_references(recording: &str, last_stored: u64) -> String {
+    let is_letter = |it: char| it.is_ascii_alphanumeric() || matches!(it, '-' | '_');
+    let shorten = |part: &str| {
+        let word = part.trim_end_matches(|it| !is_letter(it));
+        match word.parse::<Reference>() {
+            Ok(it) if it.sequence() > last_stored => {
+                part.replace(word, &it.short_if(true).to_string())
+            }
+            _ => part.to_owned(),
+        }
+    };
+    recording.split_inclusive(|it| !is_letter(it)).map(shorten).collect()
 }
 
 /// The time of a line stands still during an outage, and a slow election or a stalled disk is one.

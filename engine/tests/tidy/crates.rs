@@ -15,6 +15,7 @@ const USED_UNNAMED: &[(&str, &str)] = &[
     ("engine/Cargo.toml", "memchr"),
     ("engine/Cargo.toml", "regex"),
     ("engine/Cargo.toml", "syn"),
+    ("engine/Cargo.toml", "syn2"),
 ];
 
 /// Files that may contain unsafe code, and its purpose. Each block has a SAFETY comment.

@@ -110,7 +110,7 @@ fn a_listed_sale_counts_in_the_round_and_a_backup_has_rounds_and_references() {
     let ann = shop.hold("A SHOE --user ann").reference;
     shop.lose_and_restore("shop.backup", &[]);
     let (_, events) = shop.shell("sluice tail --from beginning --no-follow --json");
-    for text in ["bob", r#""drop":"friday""#, r#""reference":"r"#] {
+    for text in ["bob", r#""drop":"friday""#, r#""reference":""#] {
         assert!(events.contains(text), "{events}");
     }
     assert_eq!(shop.resume("--accept-risk")["drops_at_risk"], json!(["friday"]));
