@@ -1,5 +1,5 @@
-//! The hashes that fix the order of a line. `docs/reference/line.md` specifies them for other
-//! languages.
+//! The hashes that fix the order of a line. `docs/internals/protocol.md` specifies them for
+//! other languages.
 //!
 //! 1. When the line is created, it publishes the [`commitment`] to its ordering key.
 //! 2. When the early list closes, it publishes the Merkle root of the list ([`root_of`]).
