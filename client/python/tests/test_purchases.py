@@ -1,7 +1,6 @@
 """Each result of `Shop` and `AsyncShop`, from a real node."""
 
 import asyncio
-import re
 import socket
 import socketserver
 import threading
@@ -276,16 +275,19 @@ def test_a_call_has_the_same_result_among_others_and_alone(sluice_server, sluice
             assert sale == replace(again, repeated=False)
 
 
+# A real node answers with this short form, or with a document if it was busy for a moment.
+HELD = b"\0\x09reference\1\1\0\0\0\0"
+
+
 @pytest.mark.parametrize(
-    ("part", "changed", "attempts"),
-    [(rb"^\0", b"\0", 1), (rb"\Z", b"\0", 2), (rb"(?s).\Z", b"", 2), (rb"^\0", b"\1", 2), (rb"^\0", b"\3", 2)],
+    ("first_body", "attempts"),
+    [(HELD, 1), (HELD + b"\0", 2), (HELD[:-1], 2), (b"\1" + HELD[1:], 2), (b"\3" + HELD[1:], 2)],
 )
-def test_a_lone_hold_trusts_only_its_answer(sluice_shop, monkeypatch, part, changed, attempts):
+def test_a_lone_hold_trusts_only_its_answer(sluice_shop, monkeypatch, first_body, attempts):
     def ask(stream, data, deadline):
         responses.append(response := send(stream, data, deadline))
         if len(responses) == 1:
-            response.body, changes = re.subn(part, changed, response.body, count=1)
-            assert changes == 1
+            response.body = first_body
         return response
 
     sluice_shop.client.put_product("SHOE", stock=1)
