@@ -48,6 +48,8 @@ pub(crate) enum Disagreement {
     RefundDue,
     /// Units have come back, and no money has gone back.
     ReturnWithoutRefund,
+    /// One authorisation was captured again, beyond its amount.
+    ChargedTwice,
 }
 
 impl Disagreement {
@@ -59,6 +61,7 @@ impl Disagreement {
             return is_kept.then_some(Self::RefundDue);
         };
         match row.state {
+            _ if row.has_second_charge => Some(Self::ChargedTwice),
             _ if row.has_partial_refund => (!has_returns).then_some(Self::RefundWithoutReturn),
             _ if row.has_failed => has_units.then_some(Self::SaleWithoutCharge),
             PaymentState::GivenBack => has_units.then_some(Self::StillSold),

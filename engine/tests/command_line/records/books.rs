@@ -211,6 +211,24 @@ fn a_shop_that_settles_with_the_id_of_paypal_s_order_is_compared_by_its_referenc
 }
 
 #[test]
+fn a_second_capture_of_one_authorisation_is_found_until_it_is_refunded() {
+    let shop = start();
+    let once = pay(&shop, &PAYPAL, 1, Money::Kept, Told::Sold);
+    let (capture, authorisation) = once.split_at(once.find('\n').unwrap() + 1);
+    let again = capture.replace("7CB", "7DB");
+    let (_, twice) = compare(&shop, &PAYPAL, &format!("{again}{once}"), "");
+    assert_eq!(twice["findings"][0]["finding"], "charged_twice", "{twice}");
+
+    let refund = again.replace("7DB", "7RB").replace("7AB", "7DB");
+    let refund = refund.replace("Express Checkout Payment,Completed,\"", "Refund,Completed,\"-");
+    let halves = format!("{again}{capture}").replace("1,020.00", "510.00") + authorisation;
+    for rows in [format!("{refund}{again}{once}"), halves, once.repeat(2)] {
+        let (exit, output) = compare(&shop, &PAYPAL, &rows, "");
+        assert_eq!(exit, 0, "{rows}{output}");
+    }
+}
+
+#[test]
 fn an_export_that_lacks_a_column_is_refused_with_its_name() {
     let shop = start();
     for (provider, column, advice) in [

@@ -291,5 +291,10 @@ fn words_of(finding: Disagreement) -> [&'static str; 2] {
             "return_without_refund",
             "units have come back, but no money has gone back. Refund them at your provider.",
         ],
+        Disagreement::ChargedTwice => [
+            "charged_twice",
+            "several captures have taken more money than was authorised. Refund the surplus at \
+             your provider, and leave the order as it is.",
+        ],
     }
 }

@@ -72,6 +72,8 @@ pub struct ProviderPayment {
     pub state: PaymentState,
     /// Whether money has gone back that is not known to be all.
     pub has_partial_refund: bool,
+    /// Whether several captures together keep more money than was authorised.
+    pub has_second_charge: bool,
     /// Whether it has ended before any money came.
     pub has_failed: bool,
     /// When it has begun. `None` if that was before the file.

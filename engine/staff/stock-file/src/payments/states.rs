@@ -147,6 +147,7 @@ impl StateColumns {
             reference,
             state,
             has_partial_refund: state.has_money() && self.has_refund(row)?,
+            has_second_charge: false,
             has_failed: state == PaymentState::GivenBack
                 && is_among(&fold_name(row.text(self.state)), VOIDED),
             began: Some(time),

@@ -66,6 +66,14 @@ pub(super) struct StepDetail {
     time: WrittenTime,
 }
 
+/// The sums of a payment. A refund first undoes what further captures have taken too much.
+struct MoneyFlow {
+    captured: u64,
+    back: u64,
+    /// What these captures still keep beyond the authorisation.
+    surplus: u64,
+}
+
 impl StepColumns {
     pub(super) fn read_list(
         &self,
@@ -159,8 +167,11 @@ fn join_steps(id: &str, rows: &[&StepRow]) -> Result<Option<ProviderPayment>, (u
     }
     steps.sort();
     steps.dedup();
+    let mut captures = steps.iter().filter(|(it, ..)| it.step == Step::Captured).map(|it| it.1);
+    let has_several_captures = captures.next().is_some_and(|first| captures.any(|id| id != first));
     let steps: Vec<StepDetail> = steps.into_iter().map(|(detail, ..)| detail).collect();
-    let (state, has_partial_refund) = state_after(&steps);
+    let money = MoneyFlow::of(&steps, has_several_captures);
+    let (state, has_partial_refund) = state_after(&steps, &money);
     let is_start = |it: &&StepDetail| {
         matches!(it.step, Step::Begun | Step::Authorised | Step::Captured | Step::Undone)
     };
@@ -173,6 +184,7 @@ fn join_steps(id: &str, rows: &[&StepRow]) -> Result<Option<ProviderPayment>, (u
         reference,
         state,
         has_partial_refund,
+        has_second_charge: money.surplus > 0,
         has_failed: state == PaymentState::GivenBack && !steps.iter().any(has_moved_money),
         began: steps.iter().filter(is_start).map(|it| it.time).min(),
         time_ms: steps.iter().map(|it| it.time.latest_ms()).min().unwrap_or(0),
@@ -181,18 +193,31 @@ fn join_steps(id: &str, rows: &[&StepRow]) -> Result<Option<ProviderPayment>, (u
     }))
 }
 
+impl MoneyFlow {
+    fn of(steps: &[StepDetail], has_several_captures: bool) -> Self {
+        // Without a column of amounts, each step moves the same money.
+        let amounts =
+            |step: Step| steps.iter().filter(move |it| it.step == step).map(|it| it.amount.max(1));
+        let sum = |step: Step| amounts(step).fold(0, u64::saturating_add);
+        let sent = sum(Step::CaptureSent).saturating_sub(sum(Step::CaptureFailed));
+        let captured = sent.max(sum(Step::Captured));
+        let refunded = sum(Step::RefundSent).max(sum(Step::Refunded));
+        let back =
+            refunded.saturating_add(sum(Step::Chargeback)).saturating_sub(sum(Step::CameBack));
+        let authorised = amounts(Step::Authorised).max().filter(|_| has_several_captures);
+        let too_much = authorised.map_or(0, |amount| captured.saturating_sub(amount));
+        Self {
+            captured: captured - too_much,
+            back: back.saturating_sub(too_much),
+            surplus: too_much.saturating_sub(back),
+        }
+    }
+}
+
 /// Also says whether money has gone back that is not known to be all.
-fn state_after(steps: &[StepDetail]) -> (PaymentState, bool) {
+fn state_after(steps: &[StepDetail], money: &MoneyFlow) -> (PaymentState, bool) {
     let has = |step: Step| steps.iter().any(|it| it.step == step);
-    // Without a column of amounts, each step moves the same money.
-    let sum = |step: Step| {
-        let amounts = steps.iter().filter(|it| it.step == step).map(|it| it.amount.max(1));
-        amounts.fold(0, u64::saturating_add)
-    };
-    let sent = sum(Step::CaptureSent).saturating_sub(sum(Step::CaptureFailed));
-    let captured = sent.max(sum(Step::Captured));
-    let refunded = sum(Step::RefundSent).max(sum(Step::Refunded));
-    let back = refunded.saturating_add(sum(Step::Chargeback)).saturating_sub(sum(Step::CameBack));
+    let MoneyFlow { captured, back, .. } = *money;
     let state = match (captured, back) {
         _ if has(Step::Undone) && !has(Step::CameBack) => return (PaymentState::GivenBack, false),
         (0, 1..) => return (PaymentState::GivenBack, true),
