@@ -187,7 +187,7 @@ statuses! {
     Unauthenticated: Unauthenticated,
     /// The roles of the account do not allow the request. Nothing was done.
     Forbidden: Forbidden,
-    /// Only earlier releases send this: a node may lack the request. Nothing was done.
+    /// Only during an upgrade: a node may lack the request. Nothing was done.
     NeedsUpgrade: Rejected,
 }
 

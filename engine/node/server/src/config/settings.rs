@@ -308,8 +308,8 @@ sections! {
         /// Report a consumer group as lagging when its oldest unacknowledged event is older than
         /// this.
         lag_alarm_age: Duration = "stream-lag-alarm-age", "10s", SettingKind::duration(SECOND, DAY);
-        /// Has no effect, because each group keeps its unread events. Older prepared folders have
-        /// this setting.
+        /// Has no effect, because each group keeps its unread events. It is accepted so that a
+        /// prepared folder that names it opens.
         abandoned_after: Duration = "stream-abandoned-after", "0s", SettingKind::duration(0, 365 * DAY);
     }
 
