@@ -97,7 +97,9 @@ long_tests() {
     local names programs
     names=$(long_programs)
     mapfile -t programs <<<"$names"
-    cargo nextest run --workspace "${programs[@]}" --run-ignored all --filterset "not $is_thorough"
+    # In one process, its tests share their scan of the sources.
+    cargo test --workspace --test tidy -- --include-ignored
+    cargo nextest run --workspace "${programs[@]}" --run-ignored all --filterset "not ($is_thorough | binary(tidy))"
 }
 
 # The linter locks the target directory, so the tests would wait for it if it came first. From then

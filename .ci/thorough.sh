@@ -20,7 +20,7 @@ declare -A parts=(
     [platforms]="build install_platforms platforms platform_upgrades platform_storefront platform_crowds"
     [payments]="build install_platforms platform_histories"
     [turns]="build slow_door_twins install_platforms platform_door_twins spring_starter spring_shop spring_door_twins"
-    [simulations]="build simulations new_simulations"
+    [simulations]="build simulations new_simulations new_properties"
     [histories]="build more_twins"
     [simulated-bugs]="build simulated_bugs"
     [fail-points]="fail_points"
@@ -294,6 +294,14 @@ simulations() { "$built"/sluice-sim run --seeds 200 --require-coverage; }
 # prints the command that repeats it.
 new_simulations() {
     "$built"/sluice-sim run --first-seed "$(date +%s%3N)" --minutes "${SLUICE_SIM_MINUTES:-10}" --keep-going
+}
+
+# Gives the property tests a new seed, and prints it.
+new_properties() {
+    local seed
+    seed=$(date +%s)
+    echo "PROPTEST_RNG_SEED=$seed"
+    PROPTEST_RNG_SEED=$seed cargo nextest run --workspace --filterset "not $is_thorough"
 }
 
 more_twins() { twins_with_seeds {2..9} && payment_twins {1..4} && restore_twins {2..9}; }

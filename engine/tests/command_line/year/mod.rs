@@ -74,11 +74,6 @@ const HAPPENINGS: &[&str] = &[
 ];
 
 #[tokio::test]
-async fn each_drop_of_a_year_is_like_its_twin_and_memory_levels_off() {
-    check_year(seeds(1..2).start).await;
-}
-
-#[tokio::test]
 async fn an_unchanged_file_or_a_short_pause_changes_no_later_answer() {
     check_idle_steps(seeds(2..3).start).await;
 }
@@ -97,8 +92,8 @@ async fn the_twins_notice_a_file_that_undoes_what_staff_did() {
 mod thorough {
     #[tokio::test]
     #[ignore = "takes minutes"]
-    async fn more_years_are_like_their_twins() {
-        for seed in super::seeds(2..8) {
+    async fn each_drop_of_a_year_is_like_its_twin_and_memory_levels_off() {
+        for seed in super::seeds(1..8) {
             super::check_year(seed).await;
         }
     }

@@ -27,7 +27,7 @@ impl SimFile {
         if len > self.cached.len() {
             self.unsynced.push(self.cached.len()..len);
         }
-        Arc::make_mut(&mut self.cached).resize(len, 0);
+        resize_with_zeros(Arc::make_mut(&mut self.cached), len);
     }
 
     pub(super) fn write(&mut self, bytes: &[u8], offset: usize) {
@@ -42,7 +42,7 @@ impl SimFile {
             return;
         }
         let (durable, len) = (Arc::make_mut(&mut self.durable), self.cached.len());
-        durable.resize(len, 0);
+        resize_with_zeros(durable, len);
         for range in self.unsynced.drain(..) {
             let range = range.start.min(len)..range.end.min(len);
             durable[range.clone()].copy_from_slice(&self.cached[range]);
@@ -79,4 +79,10 @@ impl SimFile {
     fn is_synced(&self) -> bool {
         self.unsynced.is_empty() && self.cached.len() == self.durable.len()
     }
+}
+
+/// Without optimisation, `Vec::resize` writes byte by byte, and the files of a log have megabytes.
+fn resize_with_zeros(bytes: &mut Vec<u8>, len: usize) {
+    bytes.truncate(len);
+    bytes.extend_from_slice(&vec![0; len - bytes.len()]);
 }
