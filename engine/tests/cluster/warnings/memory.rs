@@ -250,11 +250,20 @@ mod thorough {
             let node = harness.server.as_ref().unwrap();
             let held = fill(&[node], 1, 64).await;
             pay(&[node], &held).await;
-            let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
-            until("the end of the warning", async || ratio() < 0.8).await;
             let metric = |name| OnCall::default().metric(node, name);
+            // A folded order keeps only the record of its cart.
+            let is_folded = async || {
+                metric("sluice_ledger_records") == metric("sluice_ledger_purchase_records")
+            };
+            until("the folding", &is_folded).await;
+            until("the end of the warning", async || metric("sluice_memory_fill_ratio") < 0.8)
+                .await;
+            // A full node may have forgotten all of these orders at once. So it gets some more.
+            pay(&[node], &hold(&[node], 1 << 28..(1 << 28) + FRAME_ITEMS).await).await;
             until("purchase records", async || metric("sluice_ledger_purchase_records") > 0.0)
                 .await;
+            let forgotten = || metric("sluice_ledger_purchase_records_forgotten_early");
+            let forgotten_before = forgotten();
             assert!(!fill(&[node], 1 << 29, 64).await.is_empty());
             // Old orders give their memory to new holds.
             until("space for holds", async || {
@@ -262,7 +271,7 @@ mod thorough {
                 metric("sluice_ledger_purchase_records") == 0.0
             })
             .await;
-            assert!(metric("sluice_ledger_purchase_records_forgotten_early") > 0.0);
+            assert!(forgotten() > forgotten_before);
         });
     }
 

@@ -13,6 +13,7 @@ use sluice_testkit::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group,
 };
 use sluice_testkit::harness::{ClusterHarness, RunningCallers, run, seed, snapshots_in};
+use sluice_testkit::until;
 
 /// Answers after each step.
 const ANSWERS: usize = 300;
@@ -92,6 +93,39 @@ fn a_new_leader_stops_reservations_for_the_disks_of_old_followers() {
             texts.iter().all(|text| problems.contains(text)).then_some(())
         };
         harness.wait_until("the warnings", is_stopped).await;
+    });
+}
+
+#[test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+fn short_references_begin_with_the_last_node_and_earlier_ones_keep_their_text() {
+    let (old, new) = binaries();
+    run(async {
+        let mut harness = ClusterHarness::start_with_binary(old, seed(), &[], &[]).await;
+        let server = format!("--server {} --deadline 60s", harness.url);
+        let sluice = async |line: String| answer(new, format!("{line} {server}")).await;
+        let hold = async |cart: u64| {
+            let held = sluice(format!("cart hold cart-{cart} MUG --user user-{cart}")).await;
+            held["reference"].as_str().unwrap().to_owned()
+        };
+        let client = harness.client().await;
+        assert!(client.put_product("MUG", 999, ProductTerms::default()).await.unwrap().is_done());
+        let mut earlier = Vec::new();
+        for id in 1..=3 {
+            earlier.push((id, hold(id).await));
+            harness.stop(id).await;
+            harness.cluster.node_mut(id).launch_mut().binary = new.to_owned();
+            harness.restart(id).await;
+            harness.transfer_leadership(id).await;
+        }
+        let mut carts = 4..;
+        until("a short reference", async || hold(carts.next().unwrap()).await.len() == 32).await;
+        for (cart, reference) in earlier {
+            assert_eq!(reference.len(), 44);
+            assert_eq!(hold(cart).await, reference);
+            sluice(format!("payment settle {reference} pay-{cart}")).await;
+        }
+        assert_eq!(client.product("MUG").await.unwrap().unwrap().sold, 3);
     });
 }
 
