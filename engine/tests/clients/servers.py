@@ -83,7 +83,7 @@ class Node:
     async def buy(self, product: str, *login: str) -> None:
         """The cart has the name of the product."""
         held = await self.command("cart", "hold", product, product, "--user=earlier", *login)
-        await self.command("payment", "settle", held["reference"], "pi_1", *login)
+        await self.command("payment", "settle", held["reference"], f"paid-{product}", *login)
 
     async def ask(self, method: str, path: str, **body: object) -> dict:
         while True:
