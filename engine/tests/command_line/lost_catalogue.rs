@@ -122,7 +122,8 @@ fn a_table_without_changes_keeps_the_cluster_paused_and_shows_what_it_can(store:
     assert_eq!(findings(&report), ["stock_raised CAP", "name_reused CAP"], "{report}");
     assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "catalogue_unknown".into()));
     drill.start_sink();
-    drill.ok("product draw KIT CONSOLE CAP; product draw KIT CONSOLE; product count CAP 2");
+    drill.ok("product draw KIT CONSOLE CAP; product draw KIT CONSOLE");
+    drill.ok("product count CAP 2 --taken-at now");
     drill.ok("resume --accept-risk --accept-catalogue");
     assert_eq!([sell_out(&drill, "KIT"), sell_out(&drill, "CONSOLE")], [2, 0]);
     assert_eq!((sell_out(&drill, "CAP"), drill.units("CAP")), (2, json!([0, 0, 3])));

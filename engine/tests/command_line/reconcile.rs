@@ -388,7 +388,7 @@ fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts(stor
         );
 
         // The second is the table that the sink of an earlier release writes.
-        let released = format!("DROP VIEW sluice_items; {DROP_TEXT_COLUMNS}");
+        let released = format!("DROP VIEW IF EXISTS sluice_items; {DROP_TEXT_COLUMNS}");
         for damage in [
             "DELETE FROM sluice_orders WHERE reservation_text = 'x'",
             store.dialect(released.as_str(), "DELETE FROM sluice_orders"),

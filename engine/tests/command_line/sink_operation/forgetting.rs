@@ -45,8 +45,10 @@ fn sell_and_forget(site: &SinkShop<'_>) {
         forget ada; pay A-1 --key {VISA}; forget ada; pay A-2 --key {VISA};
         buy A-3 CAP --user ada --note new"
     ));
-    // With these, each database of PostgreSQL has a table of returns.
-    site.ok("cart hold C-0 PIN --user 0; cart hold C-1 PIN --user 1");
+    // With these, each database has a table of returns and the column for keys.
+    for user in [0, 1] {
+        site.ok(&format!("cart hold C-{user} PIN --user {user} --key {AMEX}"));
+    }
 }
 
 #[track_caller]
@@ -73,9 +75,10 @@ fn check_repairs(site: &SinkShop<'_>) {
     let [orders, returns, changes] = ["", "_returns", "_changes"].map(|it| site.table(it));
     site.assert_equal();
     assert_sales(site);
+    let [first, second] = [0, 1].map(|user| format!("C-{user}#1 {AMEX}"));
     assert_eq!(
         persons(site, "state <> 'sold'"),
-        ["C-0#1", "C-1#1", "G-0#1 4000000002", "G-1#1 4000000002"]
+        [&first, &second, "G-0#1 4000000002", "G-1#1 4000000002"]
     );
     for damage in [
         format!("UPDATE {orders} SET buyer_keys = NULL, reason = NULL WHERE state = 'sold'"),

@@ -42,7 +42,7 @@ fn a_catch_up_is_refused_beside_a_sink_and_can_be_taken_back(store: &OrderStore)
     signal(Signal::STOP);
     drill.ok(&format!("{resume} --gone {}", old_node.as_str().unwrap()));
     signal(Signal::CONT);
-    drill.ok("cancel held#1; product count CAP 5");
+    drill.ok("cancel held#1; product count CAP 5 --taken-at now");
     drill.ok("buy rehearsed CAP --user 3; return first#1");
     drill.assert_equal();
     live.ok("buy second CAP --user 4; buy third CAP --user 5");

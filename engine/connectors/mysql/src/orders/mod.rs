@@ -308,12 +308,10 @@ impl MysqlHandler for MysqlOrders {
             Err(error) if error.is_transient() => return Err(error),
             result => result.is_ok(),
         };
-        // A login that may not create this table works until the first reference arrives.
-        if let Err(error) = tables::REFUNDS.create_or_check(db, &self.refunds).await
-            && error.is_transient()
-        {
-            return Err(error);
-        }
+        let refunds = match tables::REFUNDS.create_or_check(db, &self.refunds).await {
+            Err(error) if error.is_transient() => return Err(error),
+            result => result,
+        };
         self.first_sequence = None;
         let later = [ROUND_TYPES, PAYMENT_TYPES].concat();
         let Self { orders, counts, returns, items, .. } = self;
@@ -330,7 +328,10 @@ impl MysqlHandler for MysqlOrders {
             return Err(error);
         }
         let needed = *self.needed.get_or_insert_default();
-        self.add_columns(db, needed).await
+        self.add_columns(db, needed).await?;
+        // Without the table of refunds, the sink would stop at the first hold. Only the tables of
+        // an earlier release can do without it, until they get their first reference.
+        if self.present.order_payments { refunds } else { Ok(()) }
     }
 
     async fn apply(
