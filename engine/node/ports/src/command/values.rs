@@ -32,6 +32,10 @@ use super::rules::{
 const NOTE_PATTERN: &str = "([A-Za-z0-9+/]{4}){0,85}([A-Za-z0-9+/][AQgw]==)?|\
     ([A-Za-z0-9+/]{4}){0,84}[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=";
 
+/// One or more of the codes that [`DoubtAnswers`] takes.
+const DOUBTS_PATTERN: &str = "( *(sold|correction|sum|new[_-]sku|on[_-]sale|offers) *,)*\
+    [ ]*(sold|correction|sum|new[_-]sku|on[_-]sale|offers) *";
+
 /// 112 bytes in base64url. The last character has four bits that are 0.
 const TICKET_PATTERN: &str = "[A-Za-z0-9_-]{149}[AQgw]";
 
@@ -173,7 +177,7 @@ values! {
     /// Yes or no.
     FlagValue(bool) = FlagRule;
     /// The codes of the doubts that you accept, with commas between them.
-    AcceptValue(DoubtAnswers) = text("[a-z_, -]+", "the codes of doubts, as a refusal names them");
+    AcceptValue(DoubtAnswers) = text(DOUBTS_PATTERN, "the codes of doubts, as a refusal names them");
     /// A kind of events.
     EventTypeValue(EventKind) = EventTypeRule;
     /// The name of the drop.
@@ -358,4 +362,15 @@ fn base64_note() -> TextRule<Vec<u8>> {
 
 fn text<T: FromStr>(pattern: &'static str, expected: &'static str) -> TextRule<T> {
     TextRule { pattern, expected, parse: |text| text.parse().ok() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::TimeValue;
+
+    #[test]
+    fn a_large_number_with_a_decimal_point_is_read_exactly() {
+        let time: TimeValue = serde_json::from_str("4313090177406074.0").unwrap();
+        assert_eq!(time.0, 4_313_090_177_406_074);
+    }
 }
