@@ -34,7 +34,7 @@ it("draws each picture, without another site", async () => {
     assert.equal(await page.locator('[aria-roledescription="error"]').count(), 0, file);
     drawn += count;
   }
-  assert.ok(drawn > 0, "no page has a picture");
+  assert.ok(drawn >= 2, `only ${drawn} pictures`);
   assert.deepEqual(problems, []);
 });
 

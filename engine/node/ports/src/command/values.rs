@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -32,9 +33,7 @@ use super::rules::{
 const NOTE_PATTERN: &str = "([A-Za-z0-9+/]{4}){0,85}([A-Za-z0-9+/][AQgw]==)?|\
     ([A-Za-z0-9+/]{4}){0,84}[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=";
 
-/// One or more of the codes that [`DoubtAnswers`] takes.
-const DOUBTS_PATTERN: &str = "( *(sold|correction|sum|new[_-]sku|on[_-]sale|offers) *,)*\
-    [ ]*(sold|correction|sum|new[_-]sku|on[_-]sale|offers) *";
+static DOUBTS_PATTERN: LazyLock<String> = LazyLock::new(DoubtAnswers::pattern);
 
 /// 112 bytes in base64url. The last character has four bits that are 0.
 const TICKET_PATTERN: &str = "[A-Za-z0-9_-]{149}[AQgw]";
@@ -177,7 +176,7 @@ values! {
     /// Yes or no.
     FlagValue(bool) = FlagRule;
     /// The codes of the doubts that you accept, with commas between them.
-    AcceptValue(DoubtAnswers) = text(DOUBTS_PATTERN, "the codes of doubts, as a refusal names them");
+    AcceptValue(DoubtAnswers) = text(&DOUBTS_PATTERN, "the codes of doubts, as a refusal names them");
     /// A kind of events.
     EventTypeValue(EventKind) = EventTypeRule;
     /// The name of the drop.

@@ -160,6 +160,12 @@ impl Doubt {
 }
 
 impl DoubtAnswers {
+    /// A regular expression for the texts that can be parsed.
+    pub fn pattern() -> String {
+        let codes = DoubtKind::ACCEPTED.map(|(code, _)| code.replace('_', "[_-]")).join("|");
+        format!("( *({codes}) *,)* *({codes}) *")
+    }
+
     /// The answers of a person who has agreed to these doubts.
     pub fn agreeing_to(doubts: &[Doubt]) -> Self {
         let answers =
